@@ -15,7 +15,7 @@ math(EXPR SIM_TIMEOUT "900 * ${SLOW}")
 # tests/unit/LIBRARY/LAYER/test_NAME.c is one cmocka program each; test_node_*.c may use the node library, and unit/support is shared.
 file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS unit/test_*.c)
 if(NOT FUSE_FOUND)
-  list(FILTER UNIT_TESTS EXCLUDE REGEX "/test_node_mount_(cache|draft|state)\\.c$")
+  list(FILTER UNIT_TESTS EXCLUDE REGEX "/test_node_mount_(cache|draft|lock_owner|state)\\.c$")
 endif()
 file(GLOB UNIT_SUPPORT CONFIGURE_DEPENDS unit/support/*.c)
 add_library(unit_support OBJECT ${UNIT_SUPPORT})
@@ -189,11 +189,11 @@ target_link_options(remora-next PRIVATE LINKER:--wrap=node_transport_start LINKE
                                         LINKER:--wrap=gossip_peer_new)
 target_link_libraries(remora-next PRIVATE remora_node remora_client)
 
-# A node with something wrong about its bulk channel.
+# A node with something wrong about its bulk channel or its disk.
 add_executable(remora-faulty ../node/src/main_node.c integration/faulty.c)
 target_compile_options(remora-faulty PRIVATE -Wno-missing-prototypes)
 target_link_options(remora-faulty PRIVATE LINKER:--wrap=node_transport_listen LINKER:--wrap=node_bulk_new
-                                        LINKER:--wrap=node_bulk_record_write_piece)
+                                        LINKER:--wrap=node_bulk_record_write_piece LINKER:--wrap=draft_hashes_note_change)
 target_link_libraries(remora-faulty PRIVATE remora_node remora_client)
 
 # A node that dies in the middle of a request, or whose kernel is older than 6.9, for test_mount_resume.py.

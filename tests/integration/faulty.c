@@ -3,14 +3,18 @@
  *
  *   none      there is none, as with nodes of the first version
  *   closed    its port is announced, and refuses everybody
- *   corrupt   one piece in four is changed on its way out */
+ *   corrupt   one piece in four is changed on its way out
+ *
+ * If REMORA_STALL names a FIFO, a write of STALLED_BYTES to a draft lasts until a writer has opened and closed that FIFO. */
 #include "backends/transport/bulk.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
 
-#define PIECES_WHOLE 3 /* between two that are changed */
+#define PIECES_WHOLE  3 /* between two that are changed */
+#define STALLED_BYTES 1234
 
 int __real_node_transport_listen(const struct node_transport_options *options,
                                  struct node_transport **ret_transport, char **ret_message);
@@ -70,4 +74,20 @@ int __wrap_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struc
     const struct node_bulk_wire changing = {.context = (void *)wire, .write = write_changed};
     bool changes = is("corrupt") && atomic_fetch_add(&pieces, 1) % (PIECES_WHOLE + 1) == PIECES_WHOLE;
     return __real_node_bulk_record_write_piece(changes ? &changing : wire, cipher, head, bytes, scratch);
+}
+
+struct replica_draft;
+void __real_draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n,
+                                     bool was_written);
+
+void __wrap_draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n,
+                                     bool was_written)
+{
+    const char *path = getenv("REMORA_STALL");
+    FILE *fifo = path != NULL && n == STALLED_BYTES ? fopen(path, "re") : NULL;
+    if (fifo != NULL) {
+        (void)fgetc(fifo);
+        fclose(fifo);
+    }
+    __real_draft_hashes_note_change(draft, offset, n, was_written);
 }

@@ -8,8 +8,9 @@ import os
 import signal
 import sys
 import unittest
+from concurrent.futures import ThreadPoolExecutor, wait
 
-from remora import Cluster, full, wait_for
+from remora import READY_S, Api, Cluster, full, wait_for
 from restarts import Service
 from shared_mounts import SharedMounts, at_once, errno_of, libc, read, scatter, write
 from test_mount import FUSE, mounted
@@ -62,6 +63,48 @@ class Writes(SharedMounts):
         self.cluster[1].cli("restore", self.volume, "/f")
         fds = [self.open(f"{self.b}/{name}", APPEND) for name in ("old", "f")]
         self.assertEqual([errno_of(fcntl.flock, fd, fcntl.LOCK_EX | fcntl.LOCK_NB) for fd in fds], [0, 0])
+
+    def test_a_restored_tree_has_its_own_locks_and_equals_its_tag(self):
+        os.mkdir(f"{self.a}/run")
+        write(f"{self.a}/run/f", b"0")
+        self.cluster[1].cli("tag", self.volume, "before")
+        for name, source in enumerate((self.volume, f"{self.volume}@before", f"{self.volume}@before")):
+            os.rename(f"{self.a}/run", f"{self.a}/{name}")
+            self.cluster[1].cli("restore", source, "/run")
+        fds = [self.open(f"{self.b}/{name}/f", APPEND) for name in (0, 1, 2, "run")]
+        self.assertEqual([errno_of(fcntl.flock, fd, fcntl.LOCK_EX | fcntl.LOCK_NB) for fd in fds], [0] * 4)
+        self.assertNotIn(b"run", self.cluster[1].cli("diff", f"{self.volume}@before", self.volume).stdout)
+        self.cluster[1].cli("restore", f"{self.volume}@before", "/run")
+        self.assertEqual(errno_of(fcntl.flock, self.open(f"{self.c}/run/f", APPEND), fcntl.LOCK_EX | fcntl.LOCK_NB), errno.EAGAIN)
+
+    def test_a_lock_stays_with_a_file_that_was_put(self):
+        write(local := f"{self.cluster.directory}/local", b"0")
+        for name, flags, kind in ("f", os.O_RDONLY, fcntl.LOCK_EX), ("g", os.O_RDWR, fcntl.LOCK_SH):
+            self.cluster[1].cli("put", self.volume, local, f"/{name}")
+            log = self.open(f"{self.c}/{name}", APPEND)
+            os.write(log, b"C")
+            fcntl.flock(self.open(f"{self.b}/{name}", flags), kind)
+            os.rename(f"{self.a}/{name}", f"{self.a}/{name}.old")
+            rivals = [self.open(f"{self.a}/{name}{end}", os.O_RDWR | os.O_CREAT) for end in (".old", "")]
+            self.assertEqual([errno_of(fcntl.flock, fd, fcntl.LOCK_EX | fcntl.LOCK_NB) for fd in rivals], [errno.EAGAIN, 0])
+            os.fsync(log)
+            self.assertEqual(read(f"{self.a}/{name}.old"), b"0C")
+
+    def test_a_truncation_merges_with_writes_around_a_rename_or_link(self):
+        moves = [(os.rename, "d/f", "new", "new"), (os.rename, "d/f", "empty", "empty"), (os.rename, "d", "e", "e/f"), (os.link, "d/f", "new", "new")]
+        for case, (move, source, target, moved) in enumerate(moves):
+            top = f"{self.a}/{case}"
+            os.makedirs(f"{top}/d")
+            write(f"{top}/empty", b"")
+            write(f"{top}/d/f", b"old bytes")
+            theirs, ours = self.open(f"{top}/d/f", os.O_WRONLY), self.open(f"{self.b}/{case}/d/f", REWRITE)
+            os.pwrite(theirs, b"A", 1)
+            move(f"{top}/{source}", f"{top}/{target}")
+            os.pwrite(theirs, b"A", 3)
+            os.fsync(theirs)
+            os.write(ours, b"B")
+            os.fsync(ours)
+            self.assertEqual(read(f"{self.c}/{case}/{moved}"), b"BA\0A")
 
     def test_slices_outlive_a_truncation_that_has_not_seen_them(self):
         """A job that runs again writes the bytes that the file already has."""
@@ -137,13 +180,38 @@ class Writes(SharedMounts):
         write(f"{self.b}/f", b"again")
 
     @full("it makes 65,537 writes")
-    def test_too_many_ranges_fail_the_close_after_a_conflict(self):
+    def test_more_ranges_than_a_record_holds_are_merged(self):
         write(f"{self.a}/f", b"...")
         fd = os.open(f"{self.b}/f", os.O_WRONLY)
         write(f"{self.a}/f", b"AAA", "r+b")
         for i in range(65537):
             os.pwrite(fd, b"B", i % 2 * 2)
-        self.assertEqual((errno_of(os.close, fd), read(f"{self.b}/f")), (errno.EIO, b"AAA"))
+        self.assertEqual((errno_of(os.close, fd), read(f"{self.b}/f")), (0, b"BAB"))
+
+
+@unittest.skipUnless(os.environ.get("REMORA_FAULTY"), "needs REMORA_FAULTY")
+class SlowDisk(unittest.TestCase):
+    def test_the_node_answers_while_a_merge_waits_for_a_write(self):
+        cluster = self.enterContext(Cluster(1))
+        cluster[1].cli("volume", "create", "v")
+        os.mkfifo(fifo := f"{cluster.directory}/stall")
+        slow = cluster.add("slow")
+        slow.program, slow.environment = os.environ["REMORA_FAULTY"], {"REMORA_STALL": fifo}
+        slow.start().wait_cluster()
+        theirs, ours = (self.enterContext(mounted(node, "v", "--shared", name=f"m-{node.name}")) + "/f" for node in cluster.nodes)
+        write(theirs, b"." * 100_000)
+        with open(ours, "r+b", buffering=0) as file, ThreadPoolExecutor(2) as pool:
+            writing = pool.submit(os.pwrite, file.fileno(), b"B" * 1234, 1)
+            with open(fifo, "wb"):
+                os.unlink(fifo)
+                write(theirs, b"A", "r+b")
+                merging = pool.submit(os.stat, ours)
+                for _ in range(20):
+                    with Api(slow.socket, timeout=READY_S) as api:
+                        api.call("node.info")
+                    wait([merging], 0.02)
+            writing.result(), merging.result()
+        self.assertEqual(read(theirs).rstrip(b"."), b"A" + b"B" * 1234)
 
 
 class Restarts(unittest.TestCase):

@@ -426,12 +426,53 @@ static void open_files_are_due_by_their_writes(void **state)
     }
 }
 
+/* Node 0 begins another commit during each merge of node 1, which takes 300 ms. */
+static void a_busy_committer_starves_nobody(void **state)
+{
+    (void)state;
+    begin(1);
+    write_at(1, 0, 1, 'b');
+    struct world_call *rival = NULL;
+    size_t losses = 0;
+    do {
+        assert_true(losses++ < 8);
+        assert_true(rival == NULL || await(rival) == 0);
+        calls_n = 1;
+        write_at(0, 1, 1, 'c');
+        rival = world_shared_publish_start(three.world, 0, &three.views[0], PATH.text, true);
+        world_run_for(three.world, 300);
+    } while (try_commit(1) != 0);
+    assert_int_equal(await(rival), REPLICA_E_CONFLICT);
+    assert_int_equal(commit(0), 0);
+    expect("bcaaaa", 6);
+    end();
+}
+
+static void a_record_is_due_before_it_is_full(void **state)
+{
+    struct replica_writes writes = {0};
+    const struct replica_writes_age age = {0};
+    (void)state;
+    assert_int_equal(replica_writes_reserve(&writes, REPLICA_WRITES_MAX), 0);
+    for (uint64_t at = 0; at < REPLICA_WRITES_MAX; at += 2) {
+        assert_false(replica_writes_is_due(&writes, age, at));
+        replica_writes_add(
+            &writes, (struct replica_write){.kind = REPLICA_WRITE_DATA, .offset = at, .end = at + 1}, at);
+    }
+    assert_true(replica_writes_is_due(&writes, age, REPLICA_WRITES_MAX));
+    replica_writes_add(&writes, (struct replica_write){.kind = REPLICA_WRITE_TRUNCATE}, REPLICA_WRITES_MAX);
+    assert_false(replica_writes_is_due(&writes, age, 0));
+    free(writes.items);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(random_calls_give_a_local_result),
         cmocka_unit_test(a_truncation_spares_a_slice_that_equals_the_old_bytes),
         cmocka_unit_test(a_truncation_fails_if_it_cannot_tell_which_bytes_are_old),
-        cmocka_unit_test(open_files_are_due_by_their_writes)};
+        cmocka_unit_test(open_files_are_due_by_their_writes),
+        cmocka_unit_test(a_busy_committer_starves_nobody),
+        cmocka_unit_test(a_record_is_due_before_it_is_full)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

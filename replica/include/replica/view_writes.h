@@ -15,6 +15,9 @@ struct replica_view_writes_hook {
 
 /* The hook is borrowed; NULL removes it. */
 void replica_view_writes_set_hook(struct replica_views *views, struct replica_view_writes_hook *hook);
+/* The draft that has the writes after that op, or 0. Errors: CORRUPT, IO, NOMEM. */
+int replica_writes_view_find_draft(struct replica_view *view, const struct replica_op *op,
+                                   uint64_t *ret_draft);
 /* Notes which writes the commit has, and encodes them into `out`. A failure marks `out`, and fails the commit. */
 void replica_view_writes_take(struct replica_view *view, const struct replica_op *op,
                               struct replica_writes *writes, struct replica_buffer *out);

@@ -69,6 +69,8 @@ struct replica_writes_age {
         waited_ms; /* since the first write, the first truncation or the last commit, whichever came last */
     uint64_t paused_ms; /* since the last write */
 };
+/* Whether the record needs a commit before it overflows. That is no reason to publish a truncation. */
+bool replica_writes_is_crowded(const struct replica_writes *writes);
 /* Whether a file of that size is committed although it is still open. */
 bool replica_writes_is_due(const struct replica_writes *writes, struct replica_writes_age age, uint64_t size);
 

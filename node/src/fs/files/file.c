@@ -180,12 +180,13 @@ void node_files_stepped(struct node_files *files)
     pthread_mutex_unlock(&files->lock);
 }
 
-void node_file_pause(struct node_file *file)
+void node_file_pause(struct node_file *file, bool waits)
 {
     if (file->version->source != FILE_DRAFT)
         return;
     replica_draft_freeze(file->version->draft);
-    replica_draft_rest(file->version->draft);
+    if (waits)
+        replica_draft_rest(file->version->draft);
 }
 
 /* What somebody else is to have as it is now. */

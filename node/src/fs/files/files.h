@@ -210,8 +210,8 @@ void node_file_begin_cancel(
  * node_files_open. */
 int node_file_switch(struct node_file *file, const struct replica_entry *entry);
 
-/* Loop only. Waits for the writes that are under way, and lets no more in before node_file_begin. */
-void node_file_pause(struct node_file *file);
+/* Loop only. Lets no more writes in before node_file_begin, and may wait for those that are under way. */
+void node_file_pause(struct node_file *file, bool waits);
 /* Loop only, in the edit that names the unnamed draft of `other`. The file continues with that draft. */
 void node_file_take_over(struct node_file *file, struct node_file *other, const struct replica_view *view);
 

@@ -135,8 +135,15 @@ void replica_writes_end_commit(struct replica_writes *writes, bool has_succeeded
     writes->taken = 0;
 }
 
+bool replica_writes_is_crowded(const struct replica_writes *writes)
+{
+    return writes->n >= REPLICA_WRITES_MAX / 2 && !replica_writes_has(writes, REPLICA_WRITE_TRUNCATE);
+}
+
 bool replica_writes_is_due(const struct replica_writes *writes, struct replica_writes_age age, uint64_t size)
 {
+    if (replica_writes_is_crowded(writes))
+        return true;
     if (age.waited_ms < REPLICA_WRITES_PERIOD_MS)
         return false;
     if (age.paused_ms >= REPLICA_WRITES_PERIOD_MS)

@@ -3,11 +3,14 @@
 #include "view/writes/writes.h"
 
 #include "replica/error.h"
+#include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
 
 #define VERSIONS_MAX 1000   /* of a file since our truncation */
 #define OPS_MAX      200000 /* in their commits, which are read in one step */
+#define SOURCES_MAX                                                                                          \
+    1024 /* ops among which a renamed file may have had any name; later ones move directories */
 
 /* The op of a leftover (replica/view_leftover.h) lists only an empty hole, which no program can make. Its bytes were
  * written before any truncation that is still uncommitted, so that removes them. */
@@ -54,20 +57,28 @@ static void recall_listed(struct replica_writes *writes, const struct replica_bl
 }
 
 /* The drafts of the commit are settled, so a draft that the view still references has later writes. */
-void replica_view_writes_take(struct replica_view *view, const struct replica_op *op,
-                              struct replica_writes *writes, struct replica_buffer *out)
+int replica_writes_view_find_draft(struct replica_view *view, const struct replica_op *op,
+                                   uint64_t *ret_draft)
 {
     const struct replica_target_name name = name_of(op);
     struct view_record newest = {0};
     const int rv = view_record_find(view, &name, &newest);
     const bool has_draft =
         rv == 0 && newest.entry.kind == REPLICA_KIND_FILE && newest.entry.blob.kind == REPLICA_BLOB_DRAFT;
-    replica_writes_begin_commit(writes, &view->frozen.commit, has_draft ? newest.entry.blob.draft : 0);
-    recall_listed(writes, &op->entry.blob, has_draft);
-    if ((rv != 0 && rv != REPLICA_E_NOTFOUND) ||
-        (!replica_stamp_is_zero(&op->base) && replica_writes_pack(writes, out) != 0))
-        out->failed = true;
+    *ret_draft = has_draft ? newest.entry.blob.draft : 0;
     view_record_close(&newest);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+void replica_view_writes_take(struct replica_view *view, const struct replica_op *op,
+                              struct replica_writes *writes, struct replica_buffer *out)
+{
+    uint64_t draft;
+    const int rv = replica_writes_view_find_draft(view, op, &draft);
+    replica_writes_begin_commit(writes, &view->frozen.commit, draft);
+    recall_listed(writes, &op->entry.blob, draft != 0);
+    if (rv != 0 || (!replica_stamp_is_zero(&op->base) && replica_writes_pack(writes, out) != 0))
+        out->failed = true;
 }
 
 bool replica_view_writes_settle(const struct replica_view *view, const struct replica_volume *volume,
@@ -93,6 +104,8 @@ struct walk {
     struct replica_op target;
     struct replica_version version, before;
     uint64_t ops_n;
+    size_t candidates_n, sources_n; /* of the last rename */
+    char source[REPLICA_PATH_MAX + 1], path[REPLICA_PATH_MAX + 1];
 };
 
 static void reverse(struct replica_writes *writes, size_t first)
@@ -115,7 +128,32 @@ static int read_op(void *context, const struct replica_op *op)
                                      walk->version.apply_seq, walk->version.entry.size);
 }
 
-static int read_commit(struct walk *walk)
+static int note_source(void *context, const struct replica_op *op)
+{
+    struct walk *walk = context;
+    struct replica_path parent, name, own;
+    struct replica_version before = {0};
+    if (++walk->ops_n > OPS_MAX)
+        return REPLICA_E_LIMIT;
+    if (op->target != REPLICA_TARGET_PATH || op->path.size == 0)
+        return 0;
+    replica_path_split(op->path, &parent, &name);
+    replica_path_split(walk->target.path, &parent, &own);
+    if (walk->candidates_n++ >= SOURCES_MAX &&
+        replica_bytes_compare(name.text, name.size, own.text, own.size) != 0)
+        return 0;
+    const struct replica_target_name source = name_of(op);
+    const int rv = replica_map_get(&walk->map, &source, walk->version.apply_seq - 1, &before);
+    if (rv == 0 && !before.tombstone && replica_entry_equal(&before.entry, &walk->version.entry)) {
+        memcpy(walk->source, op->path.text, op->path.size);
+        walk->source[op->path.size] = '\0';
+        walk->sources_n++;
+    }
+    replica_version_close(&before);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int read_commit(struct walk *walk, int (*visit)(void *context, const struct replica_op *op))
 {
     struct replica_buffer record = {0}, ops = {0};
     struct replica_delta delta;
@@ -130,10 +168,24 @@ static int read_commit(struct walk *walk)
     if (rv == 0)
         rv = replica_delta_ops(&delta, walk->history->contents, &ops, &list, &n);
     if (rv == 0)
-        rv = replica_ops_each(list, n, read_op, walk);
+        rv = replica_ops_each(list, n, visit, walk);
     replica_buffer_close(&record);
     replica_buffer_close(&ops);
     return rv;
+}
+
+/* Goes to the path from which a rename or a first link has taken walk->version. Errors: NOTFOUND (there is none). */
+static int step_to_source(struct walk *walk)
+{
+    walk->candidates_n = walk->sources_n = 0;
+    const int rv = read_commit(walk, note_source);
+    if (rv != 0 || walk->sources_n != 1)
+        return rv != 0 ? rv : REPLICA_E_NOTFOUND;
+    memcpy(walk->path, walk->source, sizeof walk->path);
+    walk->target =
+        (struct replica_op){.target = REPLICA_TARGET_PATH, .path = {walk->path, strlen(walk->path)}};
+    const struct replica_target_name name = name_of(&walk->target);
+    return replica_map_get(&walk->map, &name, walk->version.apply_seq - 1, &walk->version);
 }
 
 /* Adds the writes of walk->version, and goes to its base. Errors: NOTFOUND and others (they are unknown). */
@@ -144,10 +196,16 @@ static int step_back(struct walk *walk)
     struct replica_writes *theirs = &walk->history->theirs;
     const size_t first = theirs->n;
     int rv = replica_map_get(&walk->map, &name, version.apply_seq - 1, &walk->before);
+    if (rv != 0 || walk->before.tombstone ||
+        replica_identity_of(&walk->before.entry) != replica_identity_of(&version.entry)) {
+        const int moved = step_to_source(walk);
+        if (moved != REPLICA_E_NOTFOUND || walk->sources_n > 0)
+            return moved;
+    }
     if (rv == 0 && (walk->before.tombstone || replica_stamp_compare(&walk->before.stamp, &version.base) != 0))
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0)
-        rv = read_commit(walk);
+        rv = read_commit(walk, read_op);
     if (rv == 0 && theirs->n == first && !map_apply_keeps_bytes(&walk->before.entry, &version.entry))
         rv = walk->before.entry.size > 0
                  ? REPLICA_E_NOTFOUND
@@ -191,7 +249,7 @@ static int cut_leftover(struct walk *walk)
         replica_stamp_is_zero(&walk->version.base) ||
         (replica_map_get(&walk->map, &name, walk->version.apply_seq - 1, &walk->before) == 0 &&
          walk->before.entry.size == 0);
-    const int rv = was_empty ? read_commit(walk) : 0;
+    const int rv = was_empty ? read_commit(walk, read_op) : 0;
     if (theirs->n == 1 && theirs->items[0].kind == REPLICA_WRITE_ZERO && theirs->items[0].end == 0)
         theirs->items[0].kind = REPLICA_WRITE_TRUNCATE;
     else
@@ -202,8 +260,9 @@ static int cut_leftover(struct walk *walk)
 int replica_view_writes_read(struct replica_view *view, const struct replica_writes *ours,
                              struct replica_view_writes_history *history)
 {
-    char text[REPLICA_PATH_MAX + 1];
-    struct walk walk = {.history = history, .map = view_map(view), .target.target = REPLICA_TARGET_OBJECT};
+    struct walk walk = {.history = history,
+                        .map = view_map(view),
+                        .target = {.target = REPLICA_TARGET_OBJECT, .path = history->path}};
     const struct replica_write *lowest = NULL;
     for (size_t i = 0; i < ours->n; i++)
         if (ours->items[i].kind == REPLICA_WRITE_TRUNCATE &&
@@ -215,7 +274,7 @@ int replica_view_writes_read(struct replica_view *view, const struct replica_wri
     int rv = view_shared_find_object(view, history->path, &walk.target.object);
     if (rv == 0 && replica_id_is_zero(&walk.target.object)) {
         walk.target.target = REPLICA_TARGET_PATH;
-        rv = view_full_path(view, history->path, text, &walk.target.path);
+        rv = view_full_path(view, history->path, walk.path, &walk.target.path);
     }
     const struct replica_target_name name = name_of(&walk.target);
     if (rv == 0)

@@ -21,7 +21,7 @@
 static void begin_change(const struct mount_change *change, const struct fuse_file_info *info)
 {
     mount_defer_on_write(change->inode, info);
-    if (change->mount->options.shared && mount_shared_writes_hit_append(change))
+    if (change->mount->options.shared && mount_shared_writes_need_commit(change))
         mount_shared_update_commit_before(change, mount_draft_change);
     else
         mount_draft_change(change);

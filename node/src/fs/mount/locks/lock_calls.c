@@ -68,7 +68,7 @@ static int add_waiter(struct mount_locks *locks, fuse_req_t req, const struct mo
     if (fuse_req_interrupted(req))
         return EINTR;
     if (!wanted->is_flock && would_deadlock(locks, wanted) &&
-        mount_lock_owner_is_process(locks, fuse_req_ctx(req)->pid, wanted->owner))
+        mount_lock_owner_is_process(locks, fuse_req_ctx(req)->pid, wanted->owner, true))
         return EDEADLK;
     waiter = malloc(sizeof *waiter);
     if (waiter == NULL)

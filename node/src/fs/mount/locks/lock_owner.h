@@ -13,7 +13,9 @@ static inline void mount_lock_owner_note_close(struct mount_locks *locks, uint64
     locks->closers[owner % MOUNT_LOCKS_CLOSERS] = owner;
 }
 
-/* `thread` waits for a lock of that owner. Returns false if there is no evidence. */
-bool mount_lock_owner_is_process(const struct mount_locks *locks, pid_t thread, uint64_t owner);
+/* `thread` waits for a lock of that owner. Returns false if there is no evidence. Without may_sleep, it also does so
+ * until the thread is asleep, and the caller asks again later. */
+bool mount_lock_owner_is_process(const struct mount_locks *locks, pid_t thread, uint64_t owner,
+                                 bool may_sleep);
 
 #endif

@@ -5,6 +5,7 @@
  *   report    the table has changed */
 #include "fs/mount/locks/shared_locks.h"
 
+#include "fs/mount/edits/tracker.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/locks/lock_owner.h"
@@ -225,7 +226,7 @@ static bool outwaits_cycle(const struct lock_request *request)
 {
     return request->req != NULL && request->timer != NULL &&
            !mount_lock_owner_is_process(&request->mount->locks, fuse_req_ctx(request->req)->pid,
-                                        request->wanted.owner);
+                                        request->wanted.owner, false);
 }
 
 static void finish_call(struct lock_request *request)
@@ -329,11 +330,62 @@ static void on_file_committed(struct mount_shared_waiter *waiter, int code)
     }
 }
 
+/* The id is the one that a first write would give, on any node. */
+static int add_id(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct lock_request *request = context;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    struct replica_version version = {0};
+    struct replica_buffer xattrs = {0};
+    struct mount_tracker tracker;
+    int rv = request->req == NULL ? REPLICA_E_CANCELLED
+                                  : mount_lookup_locate(request->mount, request->inode, NULL, text, &path);
+    if (rv == 0 && (rv = replica_view_lookup(view, path, &version)) == 0) {
+        mount_tracker_init(&tracker, request->mount, request->inode);
+        tracker.base.amend(&tracker.base, path, &version, &xattrs);
+        rv = xattrs.size == 0 ? REPLICA_E_EXISTS : replica_view_write(view, path, &version.entry, log);
+    }
+    replica_version_close(&version);
+    replica_buffer_close(&xattrs);
+    return rv;
+}
+
+static void on_id_added(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct lock_request *request = context;
+    (void)result, (void)n;
+    if (final && request->req != NULL)
+        (void)mount_lookup_at(request->mount, request->inode, NULL);
+    if (final)
+        on_file_committed(&request->waiter, code == REPLICA_E_EXISTS ? 0 : code);
+}
+
+/* A reader commits nothing, because its version could win against a concurrent `put`. */
+static void ensure_id(struct mount_shared_waiter *waiter, int code)
+{
+    struct lock_request *request = waiter->context;
+    struct node_mount *mount = request->mount;
+    const struct gossip_peer_request change = {.kind = GOSSIP_PEER_CHANGE,
+                                               .view = mount->origin.view,
+                                               .timeout_ms = mounts_read_timeout_ms(mount),
+                                               .edit = add_id,
+                                               .context = request};
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool needs_id = request->inode->found.identity == 0 && request->action != MOUNT_LOCK_TEST &&
+                          (request->wanted.type == F_WRLCK || request->inode->writers > 0);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (code == 0 && needs_id && !mount->options.read_only && !mount->mounts->is_stopped)
+        node_request(mount->node, &change, on_id_added, request);
+    else
+        on_file_committed(waiter, code);
+}
+
 /* Nodes that create a file at once agree on its id only when they commit it. A grant would commit the file anyway. */
 static void acquire_first_lock(struct lock_request *request)
 {
     request->is_serving = true;
-    request->waiter = (struct mount_shared_waiter){.done = on_file_committed, .context = request};
+    request->waiter = (struct mount_shared_waiter){.done = ensure_id, .context = request};
     mount_shared_files_publish(request->mount, request->inode, &request->waiter);
 }
 

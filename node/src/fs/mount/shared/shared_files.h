@@ -14,9 +14,13 @@ struct mount_unpublished {
     struct replica_link link;
     struct node_mount *mount;  /* kept while a commit is under way */
     struct mount_inode *inode; /* held */
-    /* Held from a change of the draft until `writes` has it. It is taken before all other locks of the mount. */
+    /* Held from a change of the draft until `writes` has it. It is taken before all other locks of the mount.
+     * Its holder may wait for the disk, so the loop only tries it. */
     pthread_mutex_t writing;
     /* Under the lock of inodes */
+    uint64_t
+        acting_draft; /* The holder of `writing` changes this draft or a later one; 0: there is no holder. */
+    pthread_cond_t acted;
     uint64_t writes_begun, writes_ended;
     uint64_t attributes_begun;     /* writes_begun at the last MOUNT_WRITE_ATTRIBUTES */
     uint64_t since_ms, written_ms; /* as in struct replica_writes_age */

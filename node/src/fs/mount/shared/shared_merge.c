@@ -245,15 +245,17 @@ static int switch_to_merged(struct merge *merge, struct replica_view *view, stru
     return rv;
 }
 
-/* AGAIN would repeat the edit, so BUSY stands for it. */
+/* AGAIN repeats only the edit, so BUSY stands for a repetition of the merge. */
 static int run_edit(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct merge *merge = context;
     struct replica_version theirs = {0};
     struct replica_view_base base = {0};
+    const bool is_alone = pthread_mutex_trylock(&merge->file->writing) == 0;
+    node_file_pause(merge->ours, is_alone);
+    if (!is_alone) /* Further writes need a new draft, whose edit follows this one. */
+        return REPLICA_E_AGAIN;
     int rv = find_versions(merge, view, &base, &theirs);
-    pthread_mutex_lock(&merge->file->writing);
-    node_file_pause(merge->ours);
     if (rv == 0 && replica_stamp_compare(&theirs.stamp, &merge->theirs.stamp) != 0)
         rv = REPLICA_E_AGAIN;
     pthread_mutex_lock(&merge->file->mount->inodes.lock);
@@ -386,7 +388,7 @@ static int begin_draft(struct merge *merge)
     return 0;
 }
 
-/* Only the loop and the holder of `writing` change the record. */
+/* A write that is still under way joins the plan in the edit. */
 static int make_plan(struct merge *merge, struct replica_view *view)
 {
     struct mount_unpublished *file = merge->file;
@@ -395,16 +397,14 @@ static int make_plan(struct merge *merge, struct replica_view *view)
         .volume = gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume),
         .contents = node_get_contents(mount->node),
         .path = merge->path};
-    pthread_mutex_lock(&file->writing);
     pthread_mutex_lock(&mount->inodes.lock);
     mount_shared_writes_settle(file);
-    pthread_mutex_unlock(&mount->inodes.lock);
     int rv =
         history.volume == NULL ? REPLICA_E_STALE : replica_view_writes_read(view, &file->writes, &history);
     if (rv == 0)
         rv =
             replica_writes_plan_begin(&merge->plan, &file->writes, &history.theirs, merge->theirs.entry.size);
-    pthread_mutex_unlock(&file->writing);
+    pthread_mutex_unlock(&mount->inodes.lock);
     free(history.theirs.items);
     return rv;
 }

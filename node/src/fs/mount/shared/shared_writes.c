@@ -25,6 +25,7 @@ struct mount_unpublished *mount_shared_writes_use(struct node_mount *mount, stru
     *file = (struct mount_unpublished){.mount = mount, .inode = inode};
     file->since_ms = file->written_ms = node_now_ms();
     pthread_mutex_init(&file->writing, NULL);
+    pthread_cond_init(&file->acted, NULL);
     replica_list_append(&mount->shared.unpublished, &file->link);
     inode->unpublished = file;
     inode->users++;
@@ -35,6 +36,7 @@ struct mount_unpublished *mount_shared_writes_use(struct node_mount *mount, stru
 static void free_file(struct mount_unpublished *file)
 {
     pthread_mutex_destroy(&file->writing);
+    pthread_cond_destroy(&file->acted);
     free(file->writes.items);
     free(file);
 }
@@ -115,18 +117,23 @@ void mount_shared_files_end_write(struct node_mount *mount, struct mount_inode *
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
+static uint64_t draft_of(struct node_file *file, uint64_t otherwise)
+{
+    uint8_t unused[REPLICA_INLINE_MAX];
+    struct replica_blob blob;
+    node_file_source_get(file, unused, &blob);
+    return blob.kind == REPLICA_BLOB_DRAFT ? blob.draft : otherwise;
+}
+
 /* An append that the last node has made may be in the record already, or committed. */
 static void record_change(struct mount_unpublished *file, const struct mount_change *change,
                           uint64_t old_size)
 {
-    uint8_t unused[REPLICA_INLINE_MAX];
-    struct replica_blob blob;
-    node_file_source_get(change->file, unused, &blob);
     struct replica_write write = {.kind = change->kind,
                                   .offset = change->offset,
                                   .end = change->offset + change->n,
                                   .seq = change->offset > 0 ? change->seen : file->mount->snapshot,
-                                  .draft = blob.kind == REPLICA_BLOB_DRAFT ? blob.draft : 0};
+                                  .draft = draft_of(change->file, 0)};
     pthread_mutex_lock(&file->mount->inodes.lock);
     if (write.kind != REPLICA_WRITE_APPEND || write.end > old_size ||
         (write.draft != 0 && !replica_writes_is_appended(&file->writes, write.offset, write.end)))
@@ -139,23 +146,38 @@ static void record_change(struct mount_unpublished *file, const struct mount_cha
 }
 
 /* A new draft is truncated from its start, so only an earlier attempt sees the size that a truncation reduces. */
-int mount_shared_writes_act(struct mount_change *change)
+static void note_old_size(struct mount_change *change)
 {
-    struct mount_unpublished *file = change->inode->unpublished;
     struct node_file_times old;
-    pthread_mutex_lock(&file->writing);
-    pthread_mutex_lock(&file->mount->inodes.lock);
-    int rv = replica_writes_reserve(&file->writes, WRITES_PER_CHANGE);
-    pthread_mutex_unlock(&file->mount->inodes.lock);
     node_files_look(change->file, &old);
     if (change->kind != REPLICA_WRITE_TRUNCATE || change->old_size < old.size)
         change->old_size = old.size;
-    if (rv == 0) /* The loop must not wait for the disk. */
-        rv = mounts_is_on_loop(file->mount) ? REPLICA_E_AGAIN : change->act(change);
+}
+
+int mount_shared_writes_act(struct mount_change *change)
+{
+    struct mount_unpublished *file = change->inode->unpublished;
+    if (mounts_is_on_loop(file->mount)) { /* The loop must not wait for the disk. */
+        note_old_size(change);
+        return REPLICA_E_AGAIN;
+    }
+    pthread_mutex_lock(&file->writing);
+    const uint64_t draft = draft_of(change->file, UINT64_MAX);
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    file->acting_draft = draft;
+    int rv = replica_writes_reserve(&file->writes, WRITES_PER_CHANGE);
+    pthread_mutex_unlock(&file->mount->inodes.lock);
+    note_old_size(change);
+    if (rv == 0)
+        rv = change->act(change);
     if (rv == 0 && change->kind != 0)
         record_change(file, change, change->old_size);
     if (change->kind == REPLICA_WRITE_APPEND)
         mount_requests_set_append(file->mount, change->request, 0, rv == 0);
+    pthread_mutex_lock(&file->mount->inodes.lock);
+    file->acting_draft = 0;
+    pthread_cond_signal(&file->acted);
+    pthread_mutex_unlock(&file->mount->inodes.lock);
     pthread_mutex_unlock(&file->writing);
     return rv;
 }
@@ -241,13 +263,16 @@ static void take_writes(struct replica_view_writes_hook *hook, struct replica_vi
     struct mount_unpublished *file = mount == NULL ? NULL : find_file(mount, view, op);
     if (file == NULL)
         return;
-    pthread_mutex_lock(&file->writing);
+    uint64_t later_draft = 0;
+    out->failed |= replica_writes_view_find_draft(view, op, &later_draft) != 0;
     pthread_mutex_lock(&mount->inodes.lock);
+    /* A write to the commit's draft has left the disk, but may not be in the record yet. */
+    while (file->acting_draft != 0 && file->acting_draft != later_draft)
+        pthread_cond_wait(&file->acted, &mount->inodes.lock);
     mount_shared_writes_settle(file);
     replica_view_writes_take(view, op, &file->writes, out);
     mount_shared_writes_save(file, file->writes.n, 0);
     pthread_mutex_unlock(&mount->inodes.lock);
-    pthread_mutex_unlock(&file->writing);
     mount_state_commit(mount);
 }
 
@@ -270,16 +295,18 @@ bool mount_shared_writes_are_fresh(struct node_mount *mount, const struct mount_
     return are_fresh;
 }
 
-bool mount_shared_writes_hit_append(const struct mount_change *change)
+bool mount_shared_writes_need_commit(const struct mount_change *change)
 {
     if (change->kind != REPLICA_WRITE_DATA && change->kind != REPLICA_WRITE_ZERO)
         return false;
     pthread_mutex_lock(&change->mount->inodes.lock);
     const struct mount_unpublished *file = change->inode->unpublished;
-    const bool hits = file != NULL && file->has_appends &&
-                      replica_writes_is_appended(&file->writes, change->offset, change->offset + change->n);
+    const bool needs =
+        file != NULL && (replica_writes_is_crowded(&file->writes) ||
+                         (file->has_appends && replica_writes_is_appended(&file->writes, change->offset,
+                                                                          change->offset + change->n)));
     pthread_mutex_unlock(&change->mount->inodes.lock);
-    return hits;
+    return needs;
 }
 
 bool mount_shared_files_must_merge(struct node_mount *mount, const struct mount_inode *inode)

@@ -13,8 +13,8 @@ int mount_shared_writes_act(struct mount_change *change);
 void mount_shared_writes_create(struct node_mount *mount, struct mount_inode *inode);
 /* Whether the file has an uncommitted creation or truncation, which has followed a refresh. */
 bool mount_shared_writes_are_fresh(struct node_mount *mount, const struct mount_inode *inode);
-/* Whether the change would overwrite uncommitted appends. */
-bool mount_shared_writes_hit_append(const struct mount_change *change);
+/* Whether the change must wait for a commit, because it would overwrite uncommitted appends or fill the record. */
+bool mount_shared_writes_need_commit(const struct mount_change *change);
 /* Loop only. From now on, commits note which writes they take. */
 void mount_shared_writes_watch(struct node_mounts *mounts);
 

@@ -36,7 +36,7 @@ static struct model {
         char path[TEXT_MAX];
         size_t object;
     } names[OBJECTS_MAX];
-    size_t objects_n, names_n;
+    size_t objects_n, names_n, scan_steps;
     uint64_t snapshot, links;
     bool is_blind;
 } model;
@@ -678,12 +678,22 @@ static uint64_t id_after_restore(const char *path, uint64_t seq)
     return id;
 }
 
+static bool count_scan_steps(void *call)
+{
+    const struct replica_volume *volume = world_volume(model.three.world, HOLDER, &model.three.volume);
+    model.scan_steps +=
+        volume != NULL && replica_identity_index_prepare(view_of(HOLDER), volume, 0) == REPLICA_E_AGAIN;
+    return follow_until_answered(call);
+}
+
 static void catch_up_by_image(void)
 {
     const uint64_t before = model.snapshot;
     world_run_for(model.three.world, 120000);
     world_node_boot(model.three.world, HOLDER);
-    refresh(HOLDER);
+    struct world_call *call =
+        world_shared_refresh_start(model.three.world, HOLDER, &model.three.views[HOLDER]);
+    assert_true(world_run_until(model.three.world, count_scan_steps, call, 60000));
     assert_int_equal(model.snapshot, before + 1);
 }
 
@@ -717,7 +727,6 @@ static int make_many(void *context, struct replica_view *view, struct replica_kv
     return rv;
 }
 
-/* The world fails a step that reads all 4,000 files. */
 static void a_large_map_is_searched_in_several_steps(void **state)
 {
     (void)state;
@@ -731,6 +740,7 @@ static void a_large_map_is_searched_in_several_steps(void **state)
         assert_int_equal(world_call_wait(model.three.world, start_change(MOVER, make_many, &edit)), 0);
     change(RENAME, "log", "many/z");
     catch_up_by_image();
+    assert_true(model.scan_steps >= 4000 / GOSSIP_STEP_READS_MAX);
     assert_string_equal(model.objects[log].place.path, "many/z");
     assert_int_equal(await(start_close(log)), 0);
     test_three_end(&model.three);

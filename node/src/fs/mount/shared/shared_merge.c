@@ -388,7 +388,7 @@ static int begin_draft(struct merge *merge)
     return 0;
 }
 
-/* A write that is still under way joins the plan in the edit. */
+/* The plan uses a copy of the record, so that no lock is held while the history is read. Later writes join it in the edit. */
 static int make_plan(struct merge *merge, struct replica_view *view)
 {
     struct mount_unpublished *file = merge->file;
@@ -399,12 +399,17 @@ static int make_plan(struct merge *merge, struct replica_view *view)
         .path = merge->path};
     pthread_mutex_lock(&mount->inodes.lock);
     mount_shared_writes_settle(file);
-    int rv =
-        history.volume == NULL ? REPLICA_E_STALE : replica_view_writes_read(view, &file->writes, &history);
-    if (rv == 0)
-        rv =
-            replica_writes_plan_begin(&merge->plan, &file->writes, &history.theirs, merge->theirs.entry.size);
+    struct replica_writes ours = {.committed = file->writes.committed};
+    int rv = history.volume == NULL ? REPLICA_E_STALE : replica_writes_reserve(&ours, file->writes.n);
+    for (; rv == 0 && ours.n < file->writes.n; ours.n++)
+        ours.items[ours.n] = file->writes.items[ours.n];
+    file->writes.sealed = ours.n;
     pthread_mutex_unlock(&mount->inodes.lock);
+    if (rv == 0)
+        rv = replica_view_writes_read(view, &ours, &history);
+    if (rv == 0)
+        rv = replica_writes_plan_begin(&merge->plan, &ours, &history.theirs, merge->theirs.entry.size);
+    free(ours.items);
     free(history.theirs.items);
     return rv;
 }

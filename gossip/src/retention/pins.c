@@ -19,6 +19,7 @@
 #include "replica/layer.h"
 #include "replica/map.h"
 #include "replica/pin_path.h"
+#include "replica/release.h"
 #include "replica/scan.h"
 #include "replica/view_files.h"
 #include "volume/quorum/partial/quorum_partial.h"
@@ -396,7 +397,7 @@ static int is_name_in_layer(void *context, struct replica_path name)
 static int is_held_in_layer(struct look *look, const char *tag)
 {
     struct partial_layer *layer = quorum_partial_newest(look->retention->quorum, look->volume, tag);
-    if (look->pin->token == 0 || layer == NULL || !layer->is_complete)
+    if (layer == NULL || !layer->is_complete || (look->pin->token == 0 && !layer->stored.snapshot.is_release))
         return 0;
     const struct replica_map map = quorum_partial_data_tree(look->retention->quorum, layer);
     return replica_map_reference_current_names(&map, look->content, is_name_in_layer, look);
@@ -412,7 +413,7 @@ static int is_pinned_in_version(struct look *look, const struct retention_pin *p
     view = parts.is_cut ? replica_pin_path_view(look->retention->views, look->volume, &parts) : NULL;
     look->pin = pin;
     look->names = 0;
-    if (!parts.is_cut)
+    if (!parts.is_cut || (view != NULL && replica_release_is_view(&replica_view_info(view)->options)))
         return is_held_in_layer(look, parts.version);
     return view == NULL ? 0 : replica_view_files_names(view, look->content, is_name_in_cut, look);
 }

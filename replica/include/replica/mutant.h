@@ -413,6 +413,8 @@
     X(SETTLE_ON_LATER_STATE, "a view leaves its layer only for the same vector")                             \
     X(PATCH_WITHOUT_REMOVALS, "a patch removes the names that only its base has")                            \
     X(TAKE_UNPURGED_SLICE, "a node that knows of a purge takes no slice from before it")                     \
+    X(SWEEP_KEPT_RELEASE, "a release that a mount keeps outlasts the retention")                             \
+    X(RELEASE_OF_ANY_TAG, "a mount opens only the releases of its own tag")                                  \
     X(SETTLE_BEFORE_WRITE, "views leave a partial layer only after the map is written")                      \
     X(DORMANT_THROUGH_PURGE, "a node that reads only tags follows the volume after a purge")
 #define REPLICA_MUTANT_TABLE_OTHERS(X)                                                                       \

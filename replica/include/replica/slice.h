@@ -38,6 +38,12 @@ struct replica_slice_snapshot {
     char tag[REPLICA_TAG_NAME_MAX + 1]; /* "": the volume's own tree */
     struct replica_id tree;             /* that the tag names; zero without a tag */
     uint64_t bytes, inodes;             /* of the whole volume */
+    bool is_release;                    /* `tag` is the name of a release (replica/release.h). */
+    struct {
+        char tag[REPLICA_TAG_NAME_MAX + 1];    /* that has named the tree; "" in a question: any tag */
+        char source[REPLICA_TAG_NAME_MAX + 1]; /* as in replica/tag_note.h */
+        struct replica_stamp stamp;            /* of that tag's commit */
+    } release;
 };
 void replica_slice_code_snapshot(struct replica_codec *c, struct replica_slice_snapshot *snapshot);
 

@@ -410,6 +410,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_early/a_purge_drops_early_data_and_keeps_a_stale_writer_out",
     [REPLICA_MUTANT_IGNORE_RIGHTS] = "test_world_rights/a_credential_allows_what_the_table_says",
     [REPLICA_MUTANT_BELIEVE_ANY_VOTER] = "test_world_rights_quorum/a_voters_word_needs_a_voters_credential",
+    [REPLICA_MUTANT_SWEEP_KEPT_RELEASE] = "test_world_kept_releases/a_kept_release_outlasts_the_retention",
+    [REPLICA_MUTANT_RELEASE_OF_ANY_TAG] = "test_world_kept_releases/a_release_opens_only_under_its_own_tag",
     [REPLICA_MUTANT_SETTLE_BEFORE_WRITE] = "test_saved_plans/settled-on-a-failed-write.plan",
     [REPLICA_MUTANT_QUEUE_OUTLIVES_REVERT] = "test_saved_plans/queued-behind-a-reverted-change.plan",
     [REPLICA_MUTANT_FORGET_LATE_PROPOSAL] = "test_saved_plans/proposal-after-its-delta.plan",

@@ -10,6 +10,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/early/quorum_early.h"
 #include "volume/quorum/partial/quorum_partial.h"
+#include "volume/quorum/partial/quorum_release.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -54,6 +55,7 @@ void gossip_quorum_close(struct gossip_quorum *quorum)
     while (quorum->reloads_n > 0)
         quorum_reader_end_remove(quorum, quorum->reloads[0]);
     quorum_partial_close(quorum);
+    quorum_release_close(quorum);
     quorum_group_close(quorum);
     quorum_admission_close(quorum);
     quorum_early_close(quorum);
@@ -240,6 +242,8 @@ static int step(struct gossip_quorum *quorum, const struct gossip_quorum_event *
         rv = quorum_group_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_partial_event(quorum, event, update);
+    if (rv == 0)
+        rv = quorum_release_event(quorum, event, update);
     if (rv == 0)
         rv = quorum_reader_event(quorum, event, update);
     if (rv == 0 && event->kind == GOSSIP_QUORUM_EVENT_START)

@@ -216,6 +216,13 @@ struct gossip_quorum {
         /* Starts a fetch that has waited, with make_space_context. */
         int (*fetch)(void *context, const struct gossip_peer_request *request);
     } partials;
+    struct quorum_releases { /* quorum_release.h */
+        struct replica_list kept, reports;
+        uint64_t ticks, tick_at_ms;
+        bool is_review_due, is_report_due;
+        bool (*keeps)(void *context, const struct replica_view *view);
+        void *context;
+    } releases;
     struct { /* quorum_early.h */
         const struct gossip_swarm *swarm;
         /* As make_space of gossip_swarm_directory, with make_space_context. */

@@ -322,7 +322,8 @@ static bool has_tag_moved(const struct replica_view_options *options, const stru
     struct replica_id shown, named;
     struct replica_path below;
     int rv;
-    if (replica == NULL || replica_volume_state(replica)->applied_seq <= options->snapshot ||
+    if (replica == NULL || replica_view_is_cut(options) ||
+        replica_volume_state(replica)->applied_seq <= options->snapshot ||
         !replica_vector_covers(&replica_volume_state(replica)->applied, &options->vector) ||
         !replica_tag_of_tree(options->sub, &shown, &below))
         return false;

@@ -3,6 +3,7 @@
 
 #include "gossip/partial.h"
 #include "replica/pin_path.h"
+#include "replica/release.h"
 #include "replica/view_files.h"
 #include "services/api/fs.h"
 
@@ -67,13 +68,12 @@ static bool has_tree(const struct replica_map *map, const char *tag)
 
 /* The layer goes once the map has its tree. */
 static struct origin find_in_layer(const struct api_call *call, struct api_selection *selection,
-                                   const struct replica_pin_path *pin)
+                                   const struct replica_pin_path *pin, struct replica_id tree)
 {
-    const struct replica_tag_path root = replica_tag_tree_path(&selection->layer_tree);
+    const struct replica_tag_path root = replica_tag_tree_path(&tree);
     const struct replica_map *map = map_of(call, &selection->volume);
     struct origin origin = {0};
-    selection->layer =
-        gossip_partial_map_of_tag(api_peer(call), &selection->volume, pin->version, &selection->layer_tree);
+    selection->layer = gossip_partial_map_of_tag(api_peer(call), &selection->volume, pin->version, &tree);
     if (replica_path_join(replica_tag_path_of(&root), pin->path, selection->layer_root, &origin.root) == 0)
         origin.map = selection->layer.kv != NULL   ? &selection->layer
                      : has_tree(map, pin->version) ? map
@@ -87,9 +87,13 @@ static struct origin find_origin(const struct api_call *call, struct api_selecti
     const struct replica_id *volume = &selection->volume;
     const struct replica_pin_path pin = replica_pin_path_split(path);
     if (!replica_id_is_zero(&selection->layer_tree))
-        return find_in_layer(call, selection, &pin);
+        return find_in_layer(call, selection, &pin, selection->layer_tree);
     struct replica_view *view =
         pin.is_cut ? replica_pin_path_view(gossip_peer_views(api_peer(call)), volume, &pin) : NULL;
+    struct replica_id tree;
+    if (view != NULL && replica_release_is_view(&replica_view_info(view)->options) &&
+        replica_id_parse(pin.version, &tree) == 0)
+        return find_in_layer(call, selection, &pin, tree);
     return (struct origin){.map = pin.is_cut && view == NULL ? NULL : map_of(call, volume),
                            .view = view,
                            .root = pin.is_cut ? pin.path : path};
@@ -122,7 +126,7 @@ static int check_exists(struct api_call *call, struct api_selection *selection, 
         return 0;
     if (replica_tag_of_tree(resolved.path, &tree, &below)) { /* The tag's pointer is no link of the user's. */
         resolved.path = below;
-        resolved.links -= replica_id_is_zero(&selection->layer_tree);
+        resolved.links -= replica_id_is_zero(&selection->layer_tree) && !replica_pin_path_split(path).is_cut;
     }
     api_fs_fail_resolve(call, replica_pin_path_split(path).path, &resolved, code);
     return code;

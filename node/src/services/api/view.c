@@ -147,7 +147,8 @@ void api_view_list(struct api_call *call)
             (version.kind != REPLICA_VIEW_LATEST && strcmp(version.text, info->options.version.text) != 0) ||
             !api_view_owner_allows(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
             continue;
-        if ((info->options.flags & REPLICA_VIEW_FIXED) != 0 && info->options.version.kind == REPLICA_VIEW_TAG)
+        if ((info->options.flags & REPLICA_VIEW_FIXED) != 0 &&
+            info->options.version.kind != REPLICA_VIEW_LATEST)
             continue; /* It belongs to a mount (fs/mount/snapshot/versions.h). */
         under = is_rescue ? &info->options : api_rescue_of_stranded(call, &info->options);
         if (rescue != NULL ? rescue != under : is_rescue)

@@ -4,6 +4,7 @@
 
 #include "replica/cut.h"
 #include "replica/hlc.h"
+#include "replica/slice.h"
 #include "services/api/message.h"
 
 static const char *kind_of(const struct replica_version *version)
@@ -52,6 +53,21 @@ static void reply_page(struct api_call *call, const struct replica_cut *cut)
     api_call_reply(call);
 }
 
+/* For a release, the peer's answer is an empty cut of a tree, followed by the release's snapshot. */
+static void reply_release(struct api_call *call)
+{
+    const size_t head = sizeof(struct replica_cut);
+    const struct replica_slice_snapshot found =
+        GOSSIP_ANSWER(struct replica_slice_snapshot, call->answer + head, call->answer_n - head);
+    api_pack_cstr(&call->result, "release", found.tag);
+    api_pack_cstr(&call->result, "tag", found.release.tag);
+    api_pack_cstr(&call->result, "source", found.release.source);
+    reply_page(call,
+               &(struct replica_cut){.phase = REPLICA_CUT_DONE,
+                                     .newest = {.stamp = found.release.stamp,
+                                                .time_ms = replica_hlc_to_ms(found.release.stamp.hlc)}});
+}
+
 void api_volume_show(struct api_call *call)
 {
     struct gossip_peer_request request = {
@@ -76,6 +92,10 @@ void api_volume_show(struct api_call *call)
         request.mode = local ? GOSSIP_RELOAD_LOCAL : GOSSIP_RELOAD_QUORUM;
         API_AWAIT(call, api_request_need(call, &request, NULL));
         const struct replica_cut cut = API_ANSWER(call, struct replica_cut);
+        if (cut.goal == REPLICA_CUT_TREE) {
+            reply_release(call);
+            return;
+        }
         call->code = replica_cut_part_each(call->answer + sizeof cut, call->answer_n - sizeof cut,
                                            pack_change, &call->page);
         if (call->code == 0)

@@ -75,6 +75,8 @@ struct map_sweep {
     uint64_t freed_seq;   /* Versions that were replaced up to this place may have been released early. */
     uint64_t at_hlc;      /* of the version that was looked at last */
     uint64_t expired_hlc; /* the horizon of the versions whose data this sweep has given up */
+    const uint64_t *kept_seqs; /* borrowed: the kept places (replica/release.h) */
+    size_t kept_n;
 };
 /* About max records of it. AGAIN until 0. */
 int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max, size_t *reads,

@@ -5,6 +5,7 @@
 
 #include "replica/error.h"
 #include "replica/map_extended.h"
+#include "replica/mutant.h"
 #include "replica/tag.h"
 
 #include <assert.h>
@@ -178,17 +179,28 @@ static int sweep_version(struct sweeping *sweeping, const uint8_t *key, size_t n
     return rv != 0 ? rv : forget_superseded(sweeping, key, n, version);
 }
 
+/* Whether tags read the record at a kept place. Counts and the names of objects keep no data, so all of them stay. */
+static bool is_at_kept_place(const struct map_sweep *sweep, const struct replica_scan *scan,
+                             uint64_t superseded)
+{
+    for (size_t i = 0; i < sweep->kept_n && superseded != UINT64_MAX; i++)
+        if (~map_key_number(scan) <= sweep->kept_seqs[i] && sweep->kept_seqs[i] < superseded)
+            return scan->key[0] != 'e' || is_of_tag(scan->key, scan->key_n);
+    return false;
+}
+
 static int sweep_record(struct sweeping *sweeping, const struct replica_scan *scan, uint64_t superseded)
 {
     struct map_sweep *sweep = sweeping->sweep;
     struct replica_version version;
     const uint8_t *key = scan->key, *value = scan->value;
     const size_t n = scan->key_n, value_n = scan->value_n;
+    const bool is_kept = is_at_kept_place(sweep, scan, superseded) && !REPLICA_MUTANT(SWEEP_KEPT_RELEASE);
     int rv = 0;
     if (key[0] == 'e' || key[0] == 'f') {
         replica_version_init(&version);
         rv = map_version_decode(value, value_n, &version);
-        if (rv == 0)
+        if (rv == 0 && !is_kept)
             rv = sweep_version(sweeping, key, n, superseded, &version);
         sweep->at_hlc = version.stamp.hlc;
         replica_version_close(&version);
@@ -196,7 +208,7 @@ static int sweep_record(struct sweeping *sweeping, const struct replica_scan *sc
         static const uint8_t none[8];
         sweep->nothing = value_n <= sizeof none && memcmp(value, none, value_n) == 0;
     }
-    if (superseded <= sweep->seq)
+    if (superseded <= sweep->seq && !is_kept)
         replica_kv_batch_delete(sweeping->pending, key, n);
     else if (superseded != UINT64_MAX)
         sweep->older = true;

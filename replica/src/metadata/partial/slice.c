@@ -39,6 +39,22 @@ void replica_slice_code_key(struct replica_codec *c, struct replica_slice_key *k
                                  key->bytes[0] <= REPLICA_SLICE_NAMES);
 }
 
+static void code_release(struct replica_codec *c, struct replica_slice_snapshot *snapshot)
+{
+    char *tag = snapshot->release.tag;
+    if (replica_codec_is_decoding(c)) {
+        snapshot->is_release = replica_codec_has_more(c, false);
+        memset(&snapshot->release, 0, sizeof snapshot->release);
+    }
+    if (!snapshot->is_release)
+        return;
+    replica_codec_text(c, tag, sizeof snapshot->release.tag);
+    replica_codec_require(c, tag[0] == '\0' ||
+                                 replica_tag_name_is_valid((struct replica_path){tag, strlen(tag)}));
+    replica_codec_text(c, snapshot->release.source, sizeof snapshot->release.source);
+    replica_codec_stamp(c, &snapshot->release.stamp);
+}
+
 void replica_slice_code_snapshot(struct replica_codec *c, struct replica_slice_snapshot *snapshot)
 {
     replica_codec_begin(c);
@@ -55,6 +71,7 @@ void replica_slice_code_snapshot(struct replica_codec *c, struct replica_slice_s
     replica_codec_require(c, snapshot->tag[0] == '\0' ? replica_id_is_zero(&snapshot->tree)
                                                       : replica_tag_name_is_valid((struct replica_path){
                                                             snapshot->tag, strlen(snapshot->tag)}));
+    code_release(c, snapshot);
     replica_codec_end(c);
 }
 

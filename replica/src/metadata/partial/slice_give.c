@@ -194,6 +194,8 @@ static int count_obeyed_purges(const struct slice_source *source, uint64_t *ret_
     const int rv = source->is_exact && source->seq == source->volume->state.applied_seq
                        ? 0
                        : replica_purge_is_due(source->volume, &is_due);
+    if (is_due && source->snapshot->is_release) /* Its place can precede purges that its snapshot counts. */
+        return REPLICA_E_BUSY;
     *ret_n = source->snapshot->purges_n;
     return rv != 0 || is_due ? rv : replica_slice_count_purges(source->volume, ret_n);
 }

@@ -7,6 +7,7 @@
 
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/release.h"
 
 #include <string.h>
 
@@ -14,27 +15,13 @@
 
 /* The place */
 
-/* The tree is whole wherever the tag names it. */
 static int find_tagged_place(struct slice_source *source)
 {
     const struct replica_slice_snapshot *snapshot = source->snapshot;
-    const struct replica_tag_path path = replica_tag_pointer_path(snapshot->tag);
-    const struct replica_target_name pointer = {.target = REPLICA_TARGET_PATH,
-                                                .path = replica_tag_path_of(&path)};
-    for (; source->seeks < RECORDS_MAX && source->seq >= source->volume->state.swept_seq;
-         source->seeks += 3) {
-        struct replica_version version = {0};
-        struct replica_id tree;
-        int rv = replica_tag_find(&source->map, source->seq, snapshot->tag, &tree);
-        if (rv == 0 ? replica_id_equal(&tree, &snapshot->tree) : rv != REPLICA_E_NOTFOUND)
-            return rv;
-        rv = replica_map_get(&source->map, &pointer, source->seq, &version);
-        source->seq = version.apply_seq - 1;
-        replica_version_close(&version);
-        if (rv != 0)
-            return rv == REPLICA_E_NOTFOUND ? REPLICA_E_EXPIRED : rv;
-    }
-    return REPLICA_E_EXPIRED;
+    struct replica_release release = {.tree = snapshot->tree};
+    memcpy(release.tag, snapshot->release.tag[0] != '\0' ? snapshot->release.tag : snapshot->tag,
+           sizeof release.tag);
+    return replica_release_find_place(source->volume, &release, false, &source->seeks, &source->seq);
 }
 
 /* Whether all commits that have been swept, or that came in an image, belong to the snapshot. */

@@ -209,6 +209,7 @@ void replica_volume_destroy(struct replica_volume **volume)
     map_filter_destroy(&(*volume)->imported);
     free((*volume)->job.work);
     free((*volume)->sweep);
+    free((*volume)->kept_seqs);
     free(*volume);
     *volume = NULL;
 }

@@ -146,6 +146,8 @@ struct replica_volume {
     struct map_sweep *sweep;          /* while it is sweeping */
     struct replica_log_key sweep_ids; /* how far the known ids were looked through; empty: not begun */
     uint64_t sweep_history_before;    /* history_bytes when it began */
+    uint64_t *kept_seqs;              /* replica/release.h */
+    size_t kept_n, kept_capacity;
     struct volume_horizon horizon;
     struct replica_volume_mark mark;
     struct replica_volume_job job;

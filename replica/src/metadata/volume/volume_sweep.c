@@ -37,7 +37,9 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
         (seq <= state->swept_seq && contents_seq <= volume->swept_contents_seq &&
          floor <= state->swept_floor && !volume->sweep_unfinished))
         return false;
-    if (volume->sweep == NULL && (volume->sweep = malloc(sizeof *volume->sweep)) == NULL)
+    const size_t kept_size = volume->kept_n * sizeof *volume->kept_seqs;
+    free(volume->sweep);
+    if ((volume->sweep = malloc(sizeof *volume->sweep + kept_size)) == NULL)
         return false;
     state->swept_seq = seq > state->swept_seq ? seq : state->swept_seq;
     const uint64_t ids_hlc = floor > ids_span ? floor - ids_span : 0;
@@ -51,6 +53,10 @@ bool replica_volume_sweep_begin(struct replica_volume *volume, uint64_t seq, uin
     volume->sweeping = true;
     volume->sweep_unfinished = false;
     memset(volume->sweep, 0, sizeof *volume->sweep);
+    volume->sweep->kept_n = volume->kept_n;
+    if (kept_size >
+        0) /* A place that is dropped during the sweep stays whole, because a crash may restore it. */
+        volume->sweep->kept_seqs = memcpy(volume->sweep + 1, volume->kept_seqs, kept_size);
     volume->sweep->seq = state->swept_seq;
     volume->sweep->contents_seq = volume->swept_contents_seq;
     volume->sweep->floor = state->swept_floor;

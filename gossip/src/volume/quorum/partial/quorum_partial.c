@@ -54,7 +54,7 @@ bool quorum_partial_is_same(const struct replica_slice_snapshot *a, const struct
 {
     if (a->tag[0] != '\0' || b->tag[0] != '\0')
         return strcmp(a->tag, b->tag) == 0 && replica_id_equal(&a->tree, &b->tree) &&
-               a->purges_n == b->purges_n;
+               a->purges_n == b->purges_n && strcmp(a->release.tag, b->release.tag) == 0;
     return replica_vector_equal(&a->vector, &b->vector) &&
            replica_stamp_compare(&a->witness, &b->witness) == 0;
 }

@@ -17,6 +17,7 @@
 #include "gossip/rpc.h"
 #include "replica/catalog.h"
 #include "replica/view_partial.h"
+#include "runtime/record.h"
 #include "volume/quorum/quorum.h"
 
 #define PARTIAL_LAYERS_MAX  256        /* on a node; further views wait for the map */
@@ -39,6 +40,8 @@ struct partial_question {
     struct replica_slice_snapshot snapshot;
     struct replica_slice_key from;
     uint32_t size;
+    bool is_report; /* It asks nothing, and lists the sender's releases (quorum_release.h). */
+    struct record_items releases;
 };
 struct partial_answer {
     bool is_slice;
@@ -79,6 +82,8 @@ struct partial_reload {
     struct replica_slice_snapshot snapshot;
     struct replica_vector before; /* The view showed this when the reload began. */
     struct partial_layer *layer;  /* that the reload waits for */
+    bool is_release;              /* Until the answer, `snapshot` says which one. */
+    bool only_describes;          /* It is a GOSSIP_PEER_SHOW. */
 };
 
 static inline bool partial_is_of_tag(const struct partial_layer *layer)
@@ -122,6 +127,8 @@ void quorum_partial_hurry(struct gossip_quorum *quorum, struct partial_layer *la
 /* Gives a new reload its state, if it may end on a layer. Errors: NOMEM. */
 int quorum_partial_reload_prepare(struct gossip_quorum *quorum, struct reload *reload,
                                   struct attached_volume *attached);
+/* Lets a reload that has found no commit try its id as the name of a release. False: the id cannot be one. */
+bool quorum_partial_reload_try_release(struct reload *reload, bool only_describes);
 /* For a reload in the phase APPLYING. Returns 0 if it continues as any other does, 1 if it waits here or has ended, or an error
  * of the store. */
 int quorum_partial_reload_continue(struct gossip_quorum *quorum, struct reload *reload,

@@ -130,7 +130,10 @@ int quorum_partial_ask_tick(struct gossip_quorum *quorum, struct gossip_update *
 
 int quorum_partial_ask_snapshot(struct gossip_quorum *quorum, struct reload *reload, const char *tag)
 {
-    struct partial_ask ask = {.reload = reload, .question.snapshot.vector = reload->join};
+    struct partial_ask ask = {.reload = reload};
+    if (reload->partial->is_release)
+        ask.question.snapshot = reload->partial->snapshot;
+    ask.question.snapshot.vector = reload->join;
     memcpy(ask.question.snapshot.tag, tag, strnlen(tag, REPLICA_TAG_NAME_MAX));
     return start_ask(quorum, &reload->volume, &ask);
 }
@@ -248,8 +251,24 @@ static int count_expired(struct partial_ask *ask, const struct gossip_configurat
         if ((ask->expired >> i & 1) == 0 &&
             gossip_member_is_alive(ask->quorum->member, &configuration->voters[i]))
             return REPLICA_E_BUSY;
-    ask->layer->expired_ms = ask->quorum->time.now_ms + EXPIRED_MS;
+    if (ask->layer != NULL)
+        ask->layer->expired_ms = ask->quorum->time.now_ms + EXPIRED_MS;
     return 0;
+}
+
+/* A keeper's report may still be on its way, so a release is missing only if all live voters say so for a while. A voter of 0.3 knows
+ * no releases, and may answer REFUSED. Errors: BUSY, MALFORMED. */
+static int check_release(struct partial_ask *ask, const struct gossip_configuration *configuration, int seat,
+                         struct partial_answer *answer)
+{
+    const struct replica_slice_snapshot *given = &answer->snapshot;
+    if (answer->code == 0)
+        return given->release.tag[0] != '\0' && replica_id_equal(&given->tree, &ask->question.snapshot.tree)
+                   ? 0
+                   : REPLICA_E_MALFORMED;
+    answer->code = REPLICA_E_NOTFOUND;
+    return count_expired(ask, configuration, seat) != 0 || ask->pause_ms < PAUSE_MS_MAX / 2 ? REPLICA_E_BUSY
+                                                                                            : 0;
 }
 
 static int take_answer(struct partial_ask *ask, const struct replica_id *from, struct partial_answer *answer,
@@ -262,6 +281,11 @@ static int take_answer(struct partial_ask *ask, const struct replica_id *from, s
     if (attached == NULL || seat < 0 || answer->code == REPLICA_E_BUSY ||
         !gossip_scope_may_store(quorum->member, &quorum->table->self, volume))
         return REPLICA_E_BUSY;
+    if (ask->reload != NULL && ask->question.snapshot.is_release) {
+        const int rv = check_release(ask, &volume->configuration, seat, answer);
+        if (rv != 0)
+            return rv;
+    }
     if (!answer->is_slice)
         return take_snapshot(ask, attached, from, answer, update);
     if (answer->code == REPLICA_E_EXPIRED)

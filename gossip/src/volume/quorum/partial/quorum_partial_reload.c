@@ -8,6 +8,8 @@
 #include "volume/quorum/partial/quorum_partial.h"
 
 #include "gossip/answer.h"
+#include "gossip/releases.h"
+#include "replica/cut.h"
 #include "replica/number.h"
 #include "replica/resolve.h"
 
@@ -44,10 +46,37 @@ static void defer_pull(const struct gossip_quorum *quorum, const struct reload *
         attached->quiet_until_ms = quorum->time.now_ms + quorum->options.deadline_ms;
 }
 
+/* tag: "" for any tag. */
+static int prepare_release(struct reload *reload, struct replica_id tree, const char *tag)
+{
+    struct partial_reload *partial = reload->partial = calloc(1, sizeof *partial);
+    if (partial == NULL)
+        return REPLICA_E_NOMEM;
+    partial->is_release = partial->snapshot.is_release = true;
+    partial->snapshot.tree = tree;
+    memcpy(partial->snapshot.release.tag, tag, strnlen(tag, REPLICA_TAG_NAME_MAX));
+    reload->options.version = (struct replica_view_version){.kind = REPLICA_VIEW_COMMIT};
+    replica_id_format(&tree, reload->options.version.text);
+    return 0;
+}
+
+bool quorum_partial_reload_try_release(struct reload *reload, bool only_describes)
+{
+    struct replica_id tree;
+    if (reload->mode == GOSSIP_RELOAD_LOCAL || replica_id_parse(reload->options.version.text, &tree) != 0 ||
+        prepare_release(reload, tree, "") != 0)
+        return false;
+    reload->partial->only_describes = only_describes;
+    reload->phase = RELOAD_APPLYING;
+    return true;
+}
+
 int quorum_partial_reload_prepare(struct gossip_quorum *quorum, struct reload *reload,
                                   struct attached_volume *attached)
 {
     const struct replica_view *view = reload->open ? NULL : replica_view_find(quorum->views, &reload->view);
+    if (gossip_releases_is_version(&reload->options.version))
+        return prepare_release(reload, reload->options.version.stamp.commit, reload->options.version.text);
     if (reload->open ? !may_open_on_layer(quorum, reload, attached)
                      : reload->is_refresh || quorum_partial_of_view(quorum, view) == NULL)
         return 0;
@@ -161,6 +190,9 @@ static int open_on_layer(const struct reloading *r)
         rv = quorum_partial_ask_slice(r->quorum, layer, &missed, PARTIAL_LOOKUP_SIZE, r->update);
         return rv != 0 ? rv : await_layer(r);
     }
+    if ((options->flags & REPLICA_VIEW_FIXED) != 0 && root.links > 0)
+        rv = REPLICA_E_NOTFOUND; /* A link would lead a mount out of its sub-path. */
+    options->version.stamp = layer->stored.snapshot.release.stamp;
     options->partial = layer->stored.id;
     options->snapshot = 0;
     options->vector = r->reload->partial->snapshot.vector;
@@ -229,6 +261,47 @@ static int continue_opening(const struct reloading *r)
         return use_map(r);
     reload->partial->snapshot = newest->stored.snapshot;
     return open_snapshot(r);
+}
+
+/* Releases */
+
+static int fail_without_release(const struct reloading *r)
+{
+    const struct gossip_volume *volume = gossip_control_volume(r->quorum->control, &r->attached->id);
+    const char *name = volume != NULL ? volume->name : "";
+    char reason[2 * GOSSIP_VOLUME_NAME_MAX + REPLICA_TAG_NAME_MAX + 256];
+    if (r->reload->partial->code != REPLICA_E_NOTFOUND)
+        return fail_reload(r, REPLICA_E_UNAVAILABLE,
+                           "the voters did not find the version in time; try again");
+    snprintf(reason, sizeof reason,
+             "%s@%s is not a commit of this volume, or is older than its history, and no tag or mount keeps "
+             "a release of that name; `remora log %s` lists the commits",
+             name, r->reload->options.version.text, name);
+    return fail_reload(r, REPLICA_E_NOTFOUND, reason);
+}
+
+/* A release always gets a layer, because only a voter is certain to have its history. */
+static int open_release(const struct reloading *r)
+{
+    struct partial_reload *partial = r->reload->partial;
+    const int rv = await_snapshot(r, r->reload->options.version.text);
+    if (rv != 0 || partial->code != 0)
+        return rv != 0 ? rv : fail_without_release(r);
+    if (partial->only_describes) {
+        gossip_answer_give(r->update, r->reload->token, &(struct replica_cut){.goal = REPLICA_CUT_TREE},
+                           sizeof(struct replica_cut),
+                           GOSSIP_ANSWER_BYTES(&partial->snapshot, sizeof partial->snapshot), false);
+        quorum_reader_end_remove(r->quorum, r->reload);
+        return TAKEN;
+    }
+    if (partial->layer == NULL)
+        partial->layer = quorum_partial_open(r->quorum, r->attached, &partial->snapshot, r->update);
+    if (partial->layer == NULL)
+        return fail_reload(r, REPLICA_E_BUSY, "too many versions are open on this node; close some views");
+    if (r->reload->options.is_lazy || partial->layer->is_complete)
+        return open_on_layer(r);
+    quorum_partial_hurry(r->quorum, partial->layer, r->update);
+    return await_layer(r);
 }
 
 /* Reloading */
@@ -311,6 +384,8 @@ static int continue_reloading(const struct reloading *r)
     if (layer == NULL)
         return use_map(r);
     const struct replica_view_options *options = &replica_view_info(view)->options;
+    if (replica_release_is_view(options))
+        return end_unchanged(r, options);
     if (reload->mode == GOSSIP_RELOAD_LOCAL && layer->is_outdated)
         quorum_partial_wake(r->attached, r->update);
     if (reload->mode == GOSSIP_RELOAD_LOCAL &&
@@ -334,5 +409,7 @@ int quorum_partial_reload_continue(struct gossip_quorum *quorum, struct reload *
     const struct reloading r = {quorum, reload, attached, replica_volume_state(attached->volume), update};
     if (reload->partial == NULL)
         return ORDINARY;
+    if (reload->partial->is_release)
+        return open_release(&r);
     return reload->open ? continue_opening(&r) : continue_reloading(&r);
 }

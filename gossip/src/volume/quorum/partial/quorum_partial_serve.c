@@ -3,6 +3,7 @@
 
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "volume/quorum/partial/quorum_release.h"
 #include "volume/quorum/quorum_wire.h"
 #include "volume/replication/image.h"
 
@@ -10,6 +11,10 @@ void quorum_partial_serve_code_question(struct replica_codec *c, struct partial_
 {
     replica_codec_uint(c, &question->round, UINT64_MAX);
     replica_slice_code_snapshot(c, &question->snapshot);
+    if (!question->is_slice && replica_codec_has_more(c, question->is_report)) {
+        replica_codec_bool(c, &question->is_report);
+        record_code_items(c, &question->releases, REPLICA_RELEASES_MAX);
+    }
     if (!question->is_slice)
         return;
     replica_slice_code_key(c, &question->from);
@@ -35,13 +40,15 @@ void quorum_partial_serve_code_answer(struct replica_codec *c, struct partial_an
 }
 
 static int describe_snapshot(const struct gossip_quorum *quorum, const struct attached_volume *attached,
-                             const struct replica_slice_snapshot *wanted,
+                             const struct replica_slice_snapshot *wanted, size_t *reads,
                              struct replica_slice_snapshot *ret_snapshot)
 {
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
     if (state->map_lost ||
         (!replica_vector_covers(&state->applied, &wanted->vector) && !REPLICA_MUTANT(SNAPSHOT_BEFORE_JOIN)))
         return REPLICA_E_BUSY;
+    if (wanted->is_release)
+        return quorum_release_describe(quorum, attached, wanted, reads, ret_snapshot);
     if (state->totals.inodes < quorum->options.partial_inodes_min)
         return REPLICA_E_REFUSED;
     return replica_slice_describe(attached->volume, wanted->tag, ret_snapshot);
@@ -55,7 +62,7 @@ static int answer_question(const struct gossip_quorum *quorum, const struct atta
         !gossip_control_has_seat(quorum->control, &attached->id, &quorum->table->self))
         return REPLICA_E_BUSY;
     if (!question->is_slice)
-        return describe_snapshot(quorum, attached, &question->snapshot, &answer->snapshot);
+        return describe_snapshot(quorum, attached, &question->snapshot, reads, &answer->snapshot);
     answer->slice.from = question->from;
     return replica_slice_give(attached->volume, &question->snapshot,
                               replica_min(question->size, quorum->options.slice_size_max), &answer->slice,
@@ -72,6 +79,11 @@ int quorum_partial_serve(struct gossip_quorum *quorum, const struct gossip_messa
     int code = 0;
     if (VOLUME_DECODE(message, &volume, quorum_partial_serve_code_question, &question) != 0)
         return REPLICA_E_MALFORMED;
+    if (question.is_report)
+        return gossip_control_has_seat(quorum->control, &volume, &quorum->table->self) &&
+                       gossip_rpc_permits(quorum->rpc, message->from, &volume, GOSSIP_RPC_MAY_READ)
+                   ? quorum_release_take_list(quorum, &volume, from, question.releases, update)
+                   : 0;
     if (gossip_control_volume(quorum->control, &volume) == NULL ||
         !replication_admit(quorum->replication, &volume, message->from, &code))
         return code;

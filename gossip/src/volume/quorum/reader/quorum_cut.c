@@ -11,6 +11,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "volume/quorum/partial/quorum_partial.h"
 #include "volume/quorum/quorum_wire.h"
 
 #include <assert.h>
@@ -190,6 +191,10 @@ static int choose_source(struct gossip_quorum *quorum, struct reload *reload,
         job->has_repeated = true;
         job->retry_at_ms = time.now_ms + PASS_PAUSE_MS;
         gossip_update_wake(update, job->retry_at_ms);
+    } else if (job->verdict == REPLICA_E_NOTFOUND &&
+               quorum_partial_reload_try_release(reload, job->asked.goal == REPLICA_CUT_CHANGES)) {
+        quorum_cut_free(quorum, reload);
+        update->again = true;
     } else {
         quorum_cut_end_fail(quorum, reload, job->verdict, update);
     }

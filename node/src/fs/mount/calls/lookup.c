@@ -117,14 +117,19 @@ bool mount_lookup_is_outdated(struct node_mount *mount, struct mount_inode *pare
     return rv != 0;
 }
 
-static void defer_lookup(fuse_req_t req, fuse_ino_t parent, const char *name)
+static void defer_lookup(fuse_req_t req, fuse_ino_t parent, const char *name, bool is_release)
 {
-    struct mount_partial_request request = {.directory = parent};
+    struct mount_partial_request request = {.directory = parent, .is_release = is_release};
     memcpy(request.name, name, strnlen(name, REPLICA_NAME_MAX));
     mount_partial_defer(req, &request);
 }
 
 void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char *name)
+{
+    mount_lookup_reply(req, parent_number, name, true);
+}
+
+void mount_lookup_reply(fuse_req_t req, fuse_ino_t parent_number, const char *name, bool opens_release)
 {
     struct node_mount *mount = fuse_req_userdata(req);
     struct mount_inode *parent = mount_inodes_use(&mount->inodes, parent_number), *inode = NULL;
@@ -145,7 +150,10 @@ void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent_number, const char
         }
     }
     if (error == ETIMEDOUT)
-        defer_lookup(req, parent_number, name);
+        defer_lookup(req, parent_number, name, false);
+    else if (error == ENOENT && opens_release && parent_number == MOUNT_ROOT &&
+             mount_versions_is_name(mount, name))
+        defer_lookup(req, parent_number, name, true);
     else if (error != 0)
         fuse_reply_err(req, error);
     else if (fuse_reply_entry(req, &entry) != 0) /* interrupted: it will not be forgotten */

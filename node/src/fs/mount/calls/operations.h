@@ -6,6 +6,8 @@
 
 /* lookup.c */
 void mount_lookup_on_lookup(fuse_req_t req, fuse_ino_t parent, const char *name);
+/* The same. With opens_release, a missing release is asked for (snapshot/versions.h). */
+void mount_lookup_reply(fuse_req_t req, fuse_ino_t parent_number, const char *name, bool opens_release);
 void mount_lookup_on_forget(fuse_req_t req, fuse_ino_t number, uint64_t lookups);
 void mount_lookup_on_forget_multi(fuse_req_t req, size_t n, struct fuse_forget_data *forgets);
 void mount_lookup_on_getattr(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info);

@@ -28,7 +28,7 @@ static void run_again(struct node_job *job)
     struct deferred *deferred = REPLICA_ITEM(job, struct deferred, job);
     struct mount_partial_request *request = &deferred->request;
     if (request->names_max == 0)
-        mount_lookup_on_lookup(deferred->req, request->directory, request->name);
+        mount_lookup_reply(deferred->req, request->directory, request->name, !request->is_release);
     else
         (request->is_plus ? mount_directory_on_readdirplus : mount_directory_on_readdir)(
             deferred->req, request->directory, request->size, request->offset, &request->info);
@@ -83,6 +83,23 @@ static void request_names(struct mount_wait *wait)
     node_request(mount->node, &request, on_names, deferred);
 }
 
+static void on_release(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    if (final && (code == REPLICA_E_NOTFOUND || code == REPLICA_E_DELETED))
+        end_deferred(context, ENOENT);
+    else
+        on_names(context, code == REPLICA_E_EXISTS ? 0 : code, result, n, final);
+}
+
+static void request_release(struct mount_wait *wait)
+{
+    struct deferred *deferred = (struct deferred *)wait;
+    if (wait->mount->mounts->is_stopped)
+        end_deferred(deferred, EIO);
+    else
+        mount_versions_open(wait->mount, deferred->request.name, on_release, deferred);
+}
+
 void mount_partial_defer(fuse_req_t req, const struct mount_partial_request *request)
 {
     struct deferred *deferred = malloc(sizeof *deferred);
@@ -91,7 +108,7 @@ void mount_partial_defer(fuse_req_t req, const struct mount_partial_request *req
         return;
     }
     deferred->request = *request;
-    mount_wait_begin(&deferred->wait, req, request_names);
+    mount_wait_begin(&deferred->wait, req, request->is_release ? request_release : request_names);
 }
 
 const struct replica_view_options *mount_partial_view(const struct node_mount *mount)

@@ -12,6 +12,7 @@ struct mount_partial_request {
     fuse_ino_t directory;
     char name[REPLICA_NAME_MAX + 1]; /* that is looked up, or after which the listing continues */
     size_t names_max;                /* of the listing's page; 0: it is a lookup */
+    bool is_release;                 /* The name is that of a release which the mount lacks (versions.h). */
     /* The other arguments of a listing */
     size_t size;
     off_t offset;

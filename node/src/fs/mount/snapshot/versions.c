@@ -4,11 +4,13 @@
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/snapshot/twins.h"
 
+#include "gossip/releases.h"
 #include "platform/config/config.h"
 #include "platform/process/lock.h"
 #include "platform/process/log.h"
 #include "replica/error.h"
 #include "replica/tag_store.h"
+#include "replica/view_sub.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -66,7 +68,7 @@ static struct replica_id tree_of(const struct replica_view *view)
 static bool find_owner(const struct replica_view *view, struct replica_id *ret_owner)
 {
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    return (options->flags & REPLICA_VIEW_FIXED) != 0 && options->version.kind == REPLICA_VIEW_TAG &&
+    return (options->flags & REPLICA_VIEW_FIXED) != 0 && options->version.kind != REPLICA_VIEW_LATEST &&
            strncmp(options->label, NODE_MOUNT_VERSION_LABEL, strlen(NODE_MOUNT_VERSION_LABEL)) == 0 &&
            parse_hex(options->label + strlen(NODE_MOUNT_VERSION_LABEL), ret_owner);
 }
@@ -80,6 +82,17 @@ static bool is_shown_by(const struct node_mount *mount, const struct replica_vie
            replica_view_find(mounts_views(mount->mounts), id) != NULL;
 }
 
+/* The labels also cover mounts that are waiting for a restart. */
+static bool is_kept_by_mount(void *node, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct node_mounts *mounts = node_get_mounts(node);
+    struct replica_id owner;
+    return find_owner(view, &owner) ||
+           strncmp(options->label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0 || mounts == NULL ||
+           mounts->is_stopped || mounts_find_view(mounts, &options->id) != NULL;
+}
+
 /* Pictures */
 
 int mount_versions_take(struct node_mount *mount, const struct replica_view *view,
@@ -89,6 +102,8 @@ int mount_versions_take(struct node_mount *mount, const struct replica_view *vie
     struct mount_trees *trees;
     size_t n = 0;
     int rv = 0;
+    if (replica_tag_is_reserved(replica_view_info(view)->options.sub))
+        gossip_releases_announce(node_get_peer(mount->node), is_kept_by_mount, mount->node);
     if (replica_view_info(view)->options.version.kind != REPLICA_VIEW_TAG)
         return 0;
     for (size_t i = 0; i < replica_view_table_count(views); i++)
@@ -293,27 +308,63 @@ void mount_versions_note_use(struct node_mount *mount, const struct mount_inode 
 
 /* Keeping and expiry */
 
+static void open_fixed(struct node_mount *mount, const struct replica_view_options *options,
+                       const struct replica_id *tree, node_answer_fn answer, void *context)
+{
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN,
+                                          .mode = GOSSIP_RELOAD_QUORUM,
+                                          .volume = mount->origin.volume,
+                                          .timeout_ms = mounts_read_timeout_ms(mount),
+                                          .view_options = *options};
+    char owner_text[HEX_SIZE + 1], tree_text[HEX_SIZE + 1];
+    request.view_options.id = (struct replica_id){{0}};
+    request.view_options.flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_FIXED;
+    replica_id_format(&mount->origin.view, owner_text);
+    replica_id_format(tree, tree_text);
+    snprintf(request.view_options.label, sizeof options->label, NODE_MOUNT_VERSION_LABEL "%s:%s", owner_text,
+             tree_text);
+    node_request(mount->node, &request, answer, context);
+}
+
 void mount_versions_keep(struct node_mount *mount, node_answer_fn answer, void *context)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
-    struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .volume = mount->origin.volume};
-    struct replica_view_options *options = &request.view_options;
-    char owner_text[HEX_SIZE + 1], tree_text[HEX_SIZE + 1];
     if (view == NULL) { /* The reload reports that. */
         answer(context, 0, NULL, 0, true);
         return;
     }
     const struct replica_id tree = tree_of(view);
-    *options = replica_view_info(view)->options;
-    options->id = (struct replica_id){{0}};
-    options->flags = REPLICA_VIEW_READ_ONLY | REPLICA_VIEW_FIXED;
-    replica_id_format(&mount->origin.view, owner_text);
-    replica_id_format(&tree, tree_text);
-    snprintf(options->label, sizeof options->label, NODE_MOUNT_VERSION_LABEL "%s:%s", owner_text, tree_text);
     pthread_mutex_lock(&mount->inodes.lock);
     renew(mount, &tree);
     pthread_mutex_unlock(&mount->inodes.lock);
-    node_request(mount->node, &request, answer, context);
+    open_fixed(mount, &replica_view_info(view)->options, &tree, answer, context);
+}
+
+bool mount_versions_is_name(const struct node_mount *mount, const char *name)
+{
+    struct replica_path path = {name, strlen(name)};
+    struct replica_id tree;
+    return mount->options.version.kind == REPLICA_VIEW_TAG && parse_path(path, &tree, &path) &&
+           !replica_id_is_zero(&tree);
+}
+
+void mount_versions_open(struct node_mount *mount, const char *name, node_answer_fn answer, void *context)
+{
+    struct replica_path rest = {name, NAME_SIZE};
+    const struct replica_id id = mount_versions_find_view(mount, &rest);
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &id);
+    struct replica_id tree;
+    if (view == NULL || rest.size == 0 || !parse_hex(name + 1, &tree)) {
+        answer(context, view == NULL ? REPLICA_E_NOTFOUND : REPLICA_E_EXISTS, NULL, 0, true);
+        return;
+    }
+    const struct replica_view_options *shown = &replica_view_info(view)->options;
+    const struct replica_view_options options = {.volume = shown->volume,
+                                                 .sub = replica_view_sub_shown(shown),
+                                                 .uid = shown->uid,
+                                                 .version = gossip_releases_version(shown->version, &tree),
+                                                 .is_lazy = true};
+    open_fixed(mount, &options, &tree, answer, context);
 }
 
 /* A mount from before a restart does not know whether programs have resolved its link. */

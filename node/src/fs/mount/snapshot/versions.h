@@ -9,6 +9,8 @@
  * like any other view, and survives a restart. It is closed once nothing in it has been open for --deploy-grace, or at once if
  * no program has ever used these paths in the mount.
  *
+ * The lookup of any other @TREE asks the voters for that release of the tag (gossip/releases.h), and opens such a view too.
+ *
  * Invariant: a path below @TREE shows the files of that tree, or does not exist. */
 #ifndef NODE_MOUNT_VERSIONS_H
 #define NODE_MOUNT_VERSIONS_H
@@ -37,6 +39,11 @@ void mount_versions_note_use(struct node_mount *mount, const struct mount_inode 
 
 /* Loop only. Keeps the tree that the mount shows, which a reload is about to replace. `answer` gets the peer's answer. */
 void mount_versions_keep(struct node_mount *mount, node_answer_fn answer, void *context);
+/* Any thread. Whether a name in the mount's root can be that of a release. */
+bool mount_versions_is_name(const struct node_mount *mount, const char *name);
+/* Loop only. Opens the release with such a name. `answer` gets 0 or EXISTS if the next picture has it, and NOTFOUND if the tag
+ * has no such release. */
+void mount_versions_open(struct node_mount *mount, const char *name, node_answer_fn answer, void *context);
 /* Loop only, about once a second. Closes the views of the trees that have expired. */
 void mount_versions_expire(struct node_mounts *mounts);
 

@@ -51,14 +51,27 @@ static void print_head(const char *name, const struct cli_value *commit)
     print_message(commit);
 }
 
+static void print_release(const struct cli_value *release)
+{
+    printf("release %s\n", cli_value_label(release, "release"));
+    printf("tag     %s\n", cli_value_label(release, "tag"));
+    if (cli_value_text(release, "source")[0] != '\0')
+        printf("source  %s\n", cli_value_label(release, "source"));
+    printf("tagged  %s, by the commit %s\n", CLI_TIME(cli_value_number(release, "stamp_ms")),
+           cli_value_label(release, "commit"));
+}
+
 static void print_json_head(const struct cli *cli, const struct cli_value *commit)
 {
+    const struct field *release = FIELDS(cli_value_pick(commit, "release"), cli_value_pick(commit, "tag"),
+                                         cli_value_pick(commit, "source"));
     cli_print_list(cli,
                    FIELDS(cli_value_pick(commit, "commit"), cli_value_pick(commit, "time_ms"),
                           cli_value_pick(commit, "stamp_ms"), cli_value_pick(commit, "node"),
                           cli_value_pick(commit, "uid"), cli_value_pick(commit, "user"),
                           cli_value_pick(commit, "message"), cli_value_pick(commit, "paths"),
-                          cli_value_pick(commit, "bytes")),
+                          cli_value_pick(commit, "bytes"),
+                          field_if(cli_value_has(commit, "release"), field_group(release))),
                    "changes");
 }
 
@@ -83,6 +96,8 @@ static int print_pages(struct cli *cli, char *name, size_t size)
             snprintf(version, size - (size_t)(version - name), "%s", cli_value_text(pages.page, "commit"));
             if (cli->json)
                 print_json_head(cli, pages.page);
+            else if (cli_value_has(pages.page, "release"))
+                print_release(pages.page);
             else
                 print_head(name, pages.page);
         }

@@ -16,6 +16,7 @@
 #include "services/overview/overview.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 struct parts {
     struct node_bench_link *bench_link; /* The first three outlive the transport, whose threads use them. */
@@ -95,15 +96,23 @@ static int start_with_store(struct node *node, struct parts *parts, char **ret_m
     return rv != 0 ? rv : audit_life_new(&options, &parts->audit);
 }
 
-static bool next_following_mount(void *mounts, size_t *cursor, struct followers_mount *ret_mount)
+/* A writable mount that does not follow belongs to a writer, so it is left out. */
+static bool next_serving_mount(void *node, size_t *cursor, struct followers_mount *ret_mount)
 {
     struct node_mount_info mount;
-    while (node_mounts_at(mounts, (*cursor)++, &mount))
-        if (mount.follow != NODE_MOUNT_FOLLOW_OFF) {
-            *ret_mount =
-                (struct followers_mount){mount.view, mount.path, mount.follow_problem, mount.is_warming};
-            return true;
-        }
+    while (node_mounts_at(node_get_mounts(node), (*cursor)++, &mount)) {
+        const struct replica_volume *volume = gossip_peer_volume(node_get_peer(node), &mount.volume);
+        if (mount.follow == NODE_MOUNT_FOLLOW_OFF && !mount.read_only)
+            continue;
+        *ret_mount = (struct followers_mount){.view = mount.view,
+                                              .path = mount.path,
+                                              .problem = mount.follow_problem,
+                                              .is_warming = mount.is_warming,
+                                              .is_fixed = mount.follow == NODE_MOUNT_FOLLOW_OFF};
+        if (volume != NULL && strcmp(mount.follow_state, "current") == 0)
+            ret_mount->applied = &replica_volume_state(volume)->applied;
+        return true;
+    }
     return false;
 }
 
@@ -114,8 +123,8 @@ static int start_serving(struct node *node, struct parts *parts, char **ret_mess
         rv = node_files_new(node, &parts->files);
     parts->followers = (struct gossip_followers){.rpc = gossip_peer_rpc(node_get_peer(node)),
                                                  .views = gossip_peer_views(node_get_peer(node)),
-                                                 .next_mount = next_following_mount,
-                                                 .context = parts->mounts};
+                                                 .next_mount = next_serving_mount,
+                                                 .context = node};
     gossip_followers_serve(&parts->followers);
     if (rv == 0)
         rv = node_overview_new(node, &parts->overview);

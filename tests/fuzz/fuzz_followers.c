@@ -8,8 +8,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n);
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
 {
-    struct followers_question question;
-    struct followers_report report, again;
+    struct followers_question question = {0};
+    struct followers_report report = {0}, again = {0};
     struct replica_buffer written = {0};
     (void)REPLICA_DECODE(data, n, followers_code_question, &question);
     if (REPLICA_DECODE(data, n, followers_code_report, &report) != 0)

@@ -37,6 +37,7 @@ VALUES = {
     "commit --group": "g --size 1 --rank 0", "commit --size": "1 --group g --rank 0", "commit --rank": "0 --group g --size 1",
     **{f"{verb} --message": "why" for verb in ("commit", "put", "mkdir", "mv", "cp", "rm", "restore")},
     "audit --limit": "1", "audit --dir": "{at}", "tag --force": "v", "tag --wait": "--force v", "tag --delete": "v",
+    "tag --min-mounts": "0 --force v", "commit --min-mounts": "0",
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",
 }
 # Those that go on until they are stopped, or need more than words.

@@ -33,7 +33,8 @@ static void mount_tag(size_t node)
                          .version = {.kind = REPLICA_VIEW_TAG, .text = "t"}}};
     call(node, &request);
     const struct replica_view *view = replica_view_find_label(followers[node].views, &three.volume, "mount");
-    mounts[node] = (struct followers_mount){replica_view_info(view)->options.id, "/models", "", false};
+    mounts[node] = (struct followers_mount){
+        .view = replica_view_info(view)->options.id, .path = "/models", .problem = ""};
 }
 
 static void reload_mount(size_t node)

@@ -1,4 +1,5 @@
-/* followers: asks all members whether their mounts that follow a tag have switched to its current tree.
+/* followers: asks all members whether their mounts that follow a tag have switched to its current tree, or those that follow
+ * a volume to a set of commits.
  *
  * A poll is one call of the rpc module, and the nodes that answer keep no state. The question goes to members that may not read
  * the volume too, so it names the tag only by a hash. Call these functions between steps. */
@@ -25,17 +26,21 @@ enum followers_state {
 
 struct followers_question {
     struct replica_id id;
-    struct replica_hash tag; /* of the volume's id and the tag's name */
-    struct replica_id tree;
+    struct replica_hash tag;       /* of the volume's id and the tag's name */
+    struct replica_id tree;        /* zero: the question is about the volume, and the tag's name is "" */
+    struct replica_vector commits; /* without a tree */
 };
 
-/* What one node reports of its mounts of the tag. The last three fields describe the mount in the worst state. */
+/* What one node reports of its mounts of the tag. state, path and problem describe the mount in the worst state. */
 struct followers_report {
     struct replica_id id;
     uint32_t switched, pending;
     enum followers_state state;
     char path[REPLICA_VIEW_LABEL_MAX + 1];
     char problem[FOLLOWERS_PROBLEM_MAX + 1];
+    bool has_fixed; /* The rest was sent. In an answer about a volume, only 0.3 omits it. */
+    uint32_t fixed; /* read-only mounts that do not follow */
+    char fixed_path[REPLICA_VIEW_LABEL_MAX + 1]; /* of one of them */
 };
 
 void followers_code_question(struct replica_codec *c, struct followers_question *question);
@@ -47,12 +52,15 @@ struct followers_poll {
     struct followers_question question;
 };
 
-/* A mount that follows its version. The texts are borrowed until the next step. */
+/* A mount. The pointers are borrowed until the next step. */
 struct followers_mount {
     struct replica_id view;
     const char *path;
     const char *problem; /* why it is stalled, or "" */
     bool is_warming;
+    bool is_fixed; /* It does not follow. */
+    /* The replica's vector if the mount is current, or NULL. The view's vector can lack commits that change no file. */
+    const struct replica_vector *applied;
 };
 
 /* Caller-owned. The caller sets all fields, whose pointers are borrowed. */
@@ -66,7 +74,8 @@ struct gossip_followers {
 
 /* From now on the node answers questions and takes reports. The object stays borrowed for as long as the peer steps. */
 void gossip_followers_serve(struct gossip_followers *followers);
-/* id: a random one. The poll must be zeroed, and is ended by gossip_rpc_close. Errors: NOMEM. */
+/* id: a random one. The poll must be zeroed except for question.commits, and
+ * is ended by gossip_rpc_close. Errors: NOMEM. */
 int gossip_followers_poll(struct gossip_rpc *rpc, struct followers_poll *poll, const struct replica_id *id,
                           const struct replica_id *volume, const char *tag, const struct replica_id *tree);
 

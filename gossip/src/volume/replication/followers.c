@@ -14,6 +14,8 @@ void followers_code_question(struct replica_codec *c, struct followers_question 
     replica_codec_id(c, &question->id);
     replica_codec_bytes(c, question->tag.bytes, sizeof question->tag.bytes);
     replica_codec_id(c, &question->tree);
+    if (replica_codec_has_more(c, question->commits.n > 0 || question->commits.since > 0))
+        replica_codec_vector(c, &question->commits);
     replica_codec_end(c);
 }
 
@@ -26,6 +28,11 @@ void followers_code_report(struct replica_codec *c, struct followers_report *rep
     replica_codec_uint(c, &report->state, FOLLOWERS_STALLED);
     replica_codec_text(c, report->path, sizeof report->path);
     replica_codec_text(c, report->problem, sizeof report->problem);
+    if (replica_codec_has_more(c, report->has_fixed)) {
+        replica_codec_bool(c, &report->has_fixed);
+        replica_codec_uint(c, &report->fixed, REPLICA_VIEWS_MAX);
+        replica_codec_text(c, report->fixed_path, sizeof report->fixed_path);
+    }
     replica_codec_end(c);
 }
 
@@ -44,19 +51,29 @@ static struct replica_hash hash_tag(const struct replica_id *volume, const char 
 
 static bool follows(const struct replica_view_options *view, const struct replica_hash *tag)
 {
-    if (view->version.kind != REPLICA_VIEW_TAG)
+    if (replica_view_is_cut(view))
         return false;
     const struct replica_hash followed = hash_tag(&view->volume, view->version.text);
     return memcmp(&followed, tag, sizeof followed) == 0;
 }
 
-/* A mount's problem may date from an earlier version, so warming takes precedence. */
-static enum followers_state state_of(const struct followers_mount *mount,
-                                     const struct replica_view_options *view, const struct replica_id *tree)
+static bool has_switched(const struct followers_mount *mount, const struct replica_view_options *view,
+                         const struct followers_question *question)
 {
     struct replica_id shown;
     struct replica_path below;
-    if (replica_tag_of_tree(view->sub, &shown, &below) && replica_id_equal(&shown, tree))
+    if (replica_tag_of_tree(view->sub, &shown, &below))
+        return replica_id_equal(&shown, &question->tree);
+    return replica_vector_covers(&view->vector, &question->commits) ||
+           (mount->applied != NULL && replica_vector_covers(mount->applied, &question->commits));
+}
+
+/* A mount's problem may date from an earlier version, so warming takes precedence. */
+static enum followers_state state_of(const struct followers_mount *mount,
+                                     const struct replica_view_options *view,
+                                     const struct followers_question *question)
+{
+    if (has_switched(mount, view, question))
         return FOLLOWERS_SWITCHED;
     if (view->flags & REPLICA_VIEW_HELD)
         return FOLLOWERS_HELD;
@@ -68,6 +85,12 @@ static enum followers_state state_of(const struct followers_mount *mount,
 static void count_mount(struct followers_report *report, const struct followers_mount *mount,
                         enum followers_state state)
 {
+    if (mount->is_fixed) {
+        report->has_fixed = true;
+        report->fixed++;
+        snprintf(report->fixed_path, sizeof report->fixed_path, "%s", mount->path);
+        return;
+    }
     report->switched += state == FOLLOWERS_SWITCHED;
     report->pending += state != FOLLOWERS_SWITCHED;
     if (state <= report->state)
@@ -80,17 +103,17 @@ static void count_mount(struct followers_report *report, const struct followers_
 static int receive_question(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
     const struct gossip_followers *followers = context;
-    struct followers_question question;
+    struct followers_question question = {0};
     struct followers_mount mount;
     if (REPLICA_DECODE(message->payload, message->size, followers_code_question, &question) != 0)
         return REPLICA_E_MALFORMED;
-    struct followers_report report = {.id = question.id};
+    struct followers_report report = {.id = question.id, .has_fixed = replica_id_is_zero(&question.tree)};
     for (size_t cursor = 0; followers->next_mount(followers->context, &cursor, &mount);) {
         const struct replica_view *view = replica_view_find(followers->views, &mount.view);
         const struct replica_view_options *options = view == NULL ? NULL : &replica_view_info(view)->options;
         if (options != NULL && follows(options, &question.tag) &&
             gossip_rpc_permits(followers->rpc, message->from, &options->volume, GOSSIP_RPC_MAY_WRITE))
-            count_mount(&report, &mount, state_of(&mount, options, &question.tree));
+            count_mount(&report, &mount, state_of(&mount, options, &question));
     }
     GOSSIP_RPC_SEND(update, &message->from->store, GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_REPORT,
                     followers_code_report, &report, false);
@@ -118,7 +141,8 @@ static const struct gossip_rpc_kind ASK = {.module = GOSSIP_MODULE_REPLICATION,
 int gossip_followers_poll(struct gossip_rpc *rpc, struct followers_poll *poll, const struct replica_id *id,
                           const struct replica_id *volume, const char *tag, const struct replica_id *tree)
 {
-    poll->question = (struct followers_question){.id = *id, .tag = hash_tag(volume, tag), .tree = *tree};
+    poll->question = (struct followers_question){
+        .id = *id, .tag = hash_tag(volume, tag), .tree = *tree, .commits = poll->question.commits};
     poll->call = (struct gossip_rpc_call){
         .kind = &ASK, .context = poll, .id = *id, .volume = *volume, .silence_ms = SILENCE_MS};
     return gossip_rpc_start(rpc, &poll->call);
@@ -128,7 +152,7 @@ int gossip_followers_poll(struct gossip_rpc *rpc, struct followers_poll *poll, c
 static int receive_report(void *context, const struct gossip_message *message, struct gossip_update *update)
 {
     const struct gossip_followers *followers = context;
-    struct followers_report report;
+    struct followers_report report = {0};
     (void)update;
     if (REPLICA_DECODE(message->payload, message->size, followers_code_report, &report) != 0)
         return REPLICA_E_MALFORMED;
@@ -136,7 +160,7 @@ static int receive_report(void *context, const struct gossip_message *message, s
     if (call == NULL)
         return 0;
     if (!gossip_rpc_permits(followers->rpc, message->from, &call->volume, GOSSIP_RPC_MAY_READ))
-        report = (struct followers_report){.switched = 0};
+        report = (struct followers_report){.has_fixed = true};
     return gossip_rpc_accept_copy(call, &message->from->store, &report, sizeof report);
 }
 

@@ -18,6 +18,7 @@ from typing import IO, Any, Callable, Union, cast
 from . import buckets, changes, commits, entries, groups, imports, merges, mounts, recovery, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Error, Invalid
+from .followers import wait_for_mounts
 from .purges import purge, purge_status
 from .show import CommitDetails, details, message_parameters
 from .tags import at, check_version, delete_tag, tag, tags, volume_of
@@ -510,6 +511,7 @@ class Volume:
     tag = method(tag)
     tags = method(tags)
     delete_tag = method(delete_tag)
+    wait_for_mounts = method(wait_for_mounts)
 
     # The volume itself
 

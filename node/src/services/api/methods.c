@@ -72,6 +72,8 @@ static const struct api_method METHODS[] = {
     {"tag.collect", api_tag_edit, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},
     {"tag.followers", api_tag_followers, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_READS,
      API_AUDIT_REFUSALS},
+    {"volume.followers", api_tag_followers, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_READS,
+     API_AUDIT_REFUSALS},
     {"tag.list", api_tag_list, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"lease.acquire", api_lease_acquire, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_READS,
      API_AUDIT_REFUSALS},

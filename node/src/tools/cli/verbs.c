@@ -307,6 +307,8 @@ static const struct cli_option COMMIT[] = {
     {0, "group", CLI_TEXT, "NAME", "publish the views of all ranks of this group as one commit"},
     {0, "size", CLI_TEXT, "N", "the number of ranks in the group (default: WORLD_SIZE)"},
     {0, "rank", CLI_TEXT, "R", "this rank, from 0 to N - 1 (default: RANK)"},
+    {0, "wait", CLI_FLAG, NULL, "wait until all mounts that follow the volume have switched"},
+    {0, "min-mounts", CLI_NUMBER, "N", "like --wait, but exit with 3 unless at least N mounts switch"},
     END,
 };
 static const struct cli_option VIEW[] = {
@@ -351,6 +353,7 @@ static const struct cli_option TAG[] = {
     {'f', "force", CLI_FLAG, NULL, "move the tag if it already exists"},
     {0, "if-at", CLI_TEXT, "X", "with --force: exit with 6 unless the tag's source or log_entry is still X"},
     {0, "wait", CLI_FLAG, NULL, "wait until all mounts that follow the tag have switched"},
+    {0, "min-mounts", CLI_NUMBER, "N", "like --wait, but exit with 3 unless at least N mounts switch"},
     LOCAL,
     END,
 };
@@ -623,7 +626,7 @@ const struct cli_verb CLI_VERBS[] = {
      LOG, 1, 2, cli_verb_log},
     {"show", "VOL [COMMIT]", "show a commit's message and the paths that it changed",
      "The commit can also be given as VOL@COMMIT, or as VOL@TIME for the last commit up to that time. An ID\n"
-     "can be abbreviated to 4 or more digits.",
+     "can be abbreviated to 4 or more digits. For the target of @current, it shows the tag and its source.",
      SHOW, 1, 2, cli_verb_show_commit},
     {"diff", "VOL[@A] VOL[@B] [PATH]", "list the paths that differ between two versions or volumes",
      "Each line has a letter and a path: A (added in the second), D (deleted), M (data or type modified),\n"

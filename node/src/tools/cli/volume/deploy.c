@@ -15,7 +15,8 @@
 struct deploy {
     char volume[NAME_TEXT], tree[NAME_TEXT];
     const char *tag;
-    uint64_t switched;
+    char done[2 * NAME_TEXT]; /* what has succeeded, whatever the wait gives */
+    uint64_t switched, mounts_min;
     uint64_t progress_ms; /* when a mount last switched, or was warming */
     uint64_t hope_ms;     /* when a node was last in a state that can end by itself */
 };
@@ -51,12 +52,17 @@ static int report_failure(const struct deploy *deploy, const struct cli_value *p
         cli_warn("%s%s%s %s%s", cli_value_label(node, "node"), path[0] != '\0' ? ":" : "", path,
                  explain(node), cli_value_label(node, "problem"));
     }
+    if (pending + deploy->switched < deploy->mounts_min)
+        return cli_fail(code,
+                        "%s, but --min-mounts is %llu, and %llu %s it; check the name, and that the servers "
+                        "mount it with --follow",
+                        deploy->done, (unsigned long long)deploy->mounts_min,
+                        pending + (unsigned long long)deploy->switched,
+                        replica_plural(pending + deploy->switched, "mount follows", "mounts follow"));
     if (pending == 0)
-        return cli_fail(code, "%s@%s is tagged, but not all nodes have reported their mounts", deploy->volume,
-                        deploy->tag);
-    return cli_fail(code, "%s@%s is tagged, but %llu of %llu following mounts %s not switched",
-                    deploy->volume, deploy->tag, pending, pending + (unsigned long long)deploy->switched,
-                    replica_plural(pending, "has", "have"));
+        return cli_fail(code, "%s, but not all nodes have reported their mounts", deploy->done);
+    return cli_fail(code, "%s, but %llu of %llu following mounts %s not switched", deploy->done, pending,
+                    pending + (unsigned long long)deploy->switched, replica_plural(pending, "has", "have"));
 }
 
 /* Returns the exit code, or -1 if waiting can still help. */
@@ -72,12 +78,12 @@ static int judge(struct cli *cli, struct deploy *deploy, const struct cli_value 
                         deploy->tag);
     if (cli_value_number(poll, "switched") > deploy->switched || count_nodes(poll, "warming") > 0)
         deploy->progress_ms = now_ms;
-    if (all > older + stalled)
+    if (all == 0 || all > older + stalled)
         deploy->hope_ms = now_ms;
     deploy->switched = cli_value_number(poll, "switched");
-    if (all == 0)
+    if (all == 0 && deploy->switched >= deploy->mounts_min)
         return 0;
-    if (all == older)
+    if (all > 0 && all == older)
         return report_failure(deploy, poll, CLI_INDETERMINATE);
     if (cli_interrupted())
         return report_failure(deploy, poll, CLI_INTERRUPTED);
@@ -86,20 +92,63 @@ static int judge(struct cli *cli, struct deploy *deploy, const struct cli_value 
     return -1;
 }
 
+static void tell_outcome(const struct cli *cli, const struct deploy *deploy, const struct cli_value *poll,
+                         int code)
+{
+    const unsigned long long switched = deploy->switched, offline = cli_value_number(poll, "offline");
+    CLI_EACH (node, poll, "not_following") {
+        char others[NAME_TEXT] = "";
+        if (cli_value_number(node, "mounts") > 1)
+            snprintf(others, sizeof others, " (one of %llu on that node)", cli_value_number(node, "mounts"));
+        cli_warn("%s:%s%s does not follow, and keeps its version until `remora reload`",
+                 cli_value_label(node, "node"), cli_value_label(node, "path"), others);
+    }
+    if (code == 0 && switched == 0)
+        cli_say(cli, "no mount on a live node follows the %s; --min-mounts makes that an error",
+                deploy->tag != NULL ? "tag" : "volume");
+    else if (code == 0)
+        cli_say(cli, "%llu following %s switched", switched,
+                replica_plural(switched, "mount has", "mounts have"));
+    if (offline > 0)
+        cli_say(cli, "%llu offline %s not asked; `remora cluster members` lists all nodes", offline,
+                replica_plural(offline, "node was", "nodes were"));
+}
+
+/* Replaces *poll. The first answer fixes the commits, so that later ones do not prolong the wait. */
+static int poll_mounts(struct cli *cli, const struct deploy *deploy, struct cli_value **poll)
+{
+    struct cli_value *previous = *poll;
+    *poll = NULL;
+    const int code = cli_call_method(
+        cli, deploy->tag != NULL ? "tag.followers" : "volume.followers",
+        FIELDS(field_text("name", deploy->volume), field_text("tag", deploy->tag),
+               field_if(cli_value_has(previous, "commits"), cli_value_pick(previous, "commits"))),
+        poll);
+    cli_value_destroy(&previous);
+    return code;
+}
+
 int cli_deploy_wait(struct cli *cli, const char *volume, const char *tag, struct cli_value **ret_poll)
 {
-    struct deploy deploy = {.tag = tag, .progress_ms = node_now_ms(), .hope_ms = node_now_ms()};
+    struct deploy deploy = {.tag = tag,
+                            .done = "the commit is published",
+                            .mounts_min = cli_number(cli, "min-mounts", 0),
+                            .progress_ms = node_now_ms(),
+                            .hope_ms = node_now_ms()};
     snprintf(deploy.volume, sizeof deploy.volume, "%.*s", (int)strcspn(volume, "@"), volume);
+    if (tag != NULL)
+        snprintf(deploy.done, sizeof deploy.done, "%.*s@%s is tagged", (int)strcspn(volume, "@"), volume,
+                 tag);
     cli_progress_begin(&cli->progress, "switching", 0, cli->errors_on_terminal && !cli->quiet);
     for (uint32_t delay_ms = POLL_MS;; delay_ms = 2 * delay_ms < POLL_MS_MAX ? 2 * delay_ms : POLL_MS_MAX) {
-        int code =
-            cli_call_method(cli, "tag.followers",
-                            FIELDS(field_text("name", deploy.volume), field_text("tag", tag)), ret_poll);
+        int code = poll_mounts(cli, &deploy, ret_poll);
         cli_progress_hide(&cli->progress);
         if (code == 0)
             code = judge(cli, &deploy, *ret_poll);
-        if (code >= 0)
+        if (code >= 0) {
+            tell_outcome(cli, &deploy, *ret_poll, code);
             return code;
+        }
         cli_progress_count(&cli->progress, deploy.switched,
                            deploy.switched + cli_value_number(*ret_poll, "pending"), "mounts");
         usleep(delay_ms * 1000);

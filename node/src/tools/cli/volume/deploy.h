@@ -1,11 +1,16 @@
-/* remora tag --wait: polls the mounts that follow a tag until they show it. */
+/* --wait of `tag` and `commit`: polls the mounts that follow a tag or a volume until they have switched. */
 #ifndef CLI_DEPLOY_H
 #define CLI_DEPLOY_H
 
 #include "tools/cli/cli.h"
 
-/* Reports the nodes that have not switched. volume may end in "@X". *ret_poll is the last answer of tag.followers, or NULL, and
- * is returned to the caller. 0 or an exit code. */
+/* --min-mounts implies --wait. */
+static inline bool cli_deploy_is_awaited(const struct cli *cli)
+{
+    return cli_flag(cli, "wait") || cli_flag(cli, "min-mounts");
+}
+/* Reports the outcome. volume may end in "@X". With the tag NULL, the mounts must show all commits so far. *ret_poll is the
+ * node's last answer, or NULL, and is returned to the caller. 0 or an exit code. */
 int cli_deploy_wait(struct cli *cli, const char *volume, const char *tag, struct cli_value **ret_poll);
 
 #endif

@@ -79,21 +79,13 @@ static int tag_and_wait(struct cli *cli, const char *method, const struct field 
         return code;
     tell_tagged(cli, tag);
     code = cli_deploy_wait(cli, cli->args.words[0], cli->args.words[1], &poll);
-    const unsigned long long switched = cli_value_number(poll, "switched"),
-                             offline = cli_value_number(poll, "offline");
     if (cli->json && poll != NULL)
         cli_print_json(cli, FIELDS(cli_value_pick(tag, "tag"), cli_value_pick(tag, "source"),
                                    cli_value_pick(tag, "files"), cli_value_pick(tag, "size"),
                                    cli_value_pick(poll, "switched"), cli_value_pick(poll, "pending"),
-                                   cli_value_pick(poll, "offline"), cli_value_pick(poll, "nodes")));
-    if (code == 0 && switched == 0)
-        cli_say(cli, "no mount on a live node follows the tag");
-    else if (code == 0)
-        cli_say(cli, "%llu following %s switched", switched,
-                replica_plural(switched, "mount has", "mounts have"));
-    if (code == 0 && offline > 0)
-        cli_say(cli, "%llu offline %s not asked; `remora cluster members` lists all nodes", offline,
-                replica_plural(offline, "node was", "nodes were"));
+                                   cli_value_pick(poll, "offline"), cli_value_pick(poll, "nodes"),
+                                   cli_value_pick(poll, "not_following"),
+                                   cli_value_field("release", cli_value_get(poll, "tree"))));
     cli_value_destroy(&tag);
     cli_value_destroy(&poll);
     return code;
@@ -107,7 +99,7 @@ static int edit_tag(struct cli *cli)
     const struct field *params =
         FIELDS(CLI_VOLUME(cli, cli->args.words[0]), field_text("if_at", cli_text(cli, "if-at")),
                field_text("tag", cli->args.words[1]), field_bool("force", cli_flag(cli, "force")));
-    if (cli_flag(cli, "wait"))
+    if (cli_deploy_is_awaited(cli))
         return tag_and_wait(cli, method, params);
     return cli_call_print(cli, method, params, tell_tagged);
 }
@@ -127,7 +119,7 @@ int cli_verb_tag(struct cli *cli)
     if (cli_flag(cli, "if-at") && !cli_flag(cli, "force"))
         return cli_fail(CLI_REFUSED,
                         "--if-at is for moving a tag: `remora tag VOL[@NEW] NAME --force --if-at X`");
-    if (cli_flag(cli, "wait") && (!has_name || cli_flag(cli, "delete")))
+    if (cli_deploy_is_awaited(cli) && (!has_name || cli_flag(cli, "delete")))
         return cli_fail(CLI_REFUSED,
                         "--wait is for creating or moving a tag: `remora tag VOL[@X] NAME --wait`");
     if (has_name)

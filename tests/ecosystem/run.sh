@@ -35,6 +35,7 @@ done
 REMORA_TEST_CACHE_TIME=1s "$others/bin/python" -m pytest -q -p no:cacheprovider tests/ecosystem/test_jobs.py
 # The system's Python has no PyTorch, so only this run includes the training job.
 REMORA_FUSE=1 "$others/bin/python" tests/integration/test_mount_restarts.py -k kills -k upgrade
+REMORA_FUSE=1 "$others/bin/python" tests/integration/test_releases_model.py
 
 # Only this program of the package: installed, it would be a service.
 if [ ! -x "$others/bin/promtool" ]; then

@@ -162,6 +162,15 @@ class Following(OneNode):
         self.wait_text(self.home / "runs/events", "second\n")
         self.wait_text(self.home / "models/model", "new")
 
+    @mounts
+    def test_the_head_of_a_model_keeps_its_release_open(self):
+        create(self.node, "runs", {"llama": "weights\n"})
+        self.node.cli("tag", "runs", "production")
+        mount, serve = self.commands("A model that spans machines", "/model")
+        self.stand_in("vllm", 'cat "$2" /dev/fd/9/llama')
+        self.shell(mount, f"({serve}) >{self.home}/served")
+        self.assertEqual((self.home / "served").read_text(), "weights\n" * 2)
+
     def test_a_watch_prints_what_the_page_shows(self):
         create(self.node, "models", {"llama/model.safetensors": "old", "llama/old.bin": "old"})
         [(watch, shown)] = guides.session(self.page, "Watching")

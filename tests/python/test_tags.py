@@ -2,6 +2,7 @@
 import asyncio
 import datetime
 import errno
+import os
 import pickle
 
 import fsspec
@@ -81,3 +82,25 @@ def test_a_version_is_read_through_urls_and_never_written(volume, fs):
         assert caught.value.errno == errno.EROFS
     fs.copy(f"{name}/config", f"{volume.name}/config")
     assert read(volume) == "first"
+
+
+@pytest.mark.skipif(not os.path.exists("/dev/fuse") or os.geteuid() != 0, reason="needs /dev/fuse and root")
+@pytest.mark.parametrize("version", ["", "@production"])
+def test_a_pipeline_waits_for_its_servers(node, volume, tmp_path, version):
+    publish(volume, "first")
+    volume.tag("production")
+    followed = remora.Volume.from_name(volume.name + version)
+    with pytest.raises(TimeoutError, match="0 of 1 mounts"):
+        followed.wait_for_mounts(timeout=0)
+    node.cli("mount", followed.name, str(tmp_path), "--follow=warm", "--read-only")
+    try:
+        node.cli("hold", str(tmp_path))
+        publish(volume, "second")
+        volume.tag("production", force=True)
+        with pytest.raises(TimeoutError, match="is held"):
+            followed.wait_for_mounts(timeout=0)
+        node.cli("hold", str(tmp_path), "--release")
+        assert followed.wait_for_mounts() == 1
+        assert (tmp_path / "config").read_text() == "second"
+    finally:
+        node.cli("umount", str(tmp_path))

@@ -2,6 +2,7 @@
 #include "tag_support.h"
 
 #include "gossip/releases.h"
+#include "replica/merkle.h"
 
 #include <stdio.h>
 
@@ -67,7 +68,9 @@ static int set_up(void **state)
 {
     struct world_options options;
     (void)state;
-    world_options_init(&options, 1 /* seed */, NODES);
+    world_options_default(&options);
+    options.seed = 1;
+    options.nodes = NODES;
     options.configure = test_forget_soon;
     test_three_begin(&three, &options);
     deploy(0);
@@ -92,7 +95,7 @@ static size_t count_voters_with_data(size_t release)
 {
     struct replica_content_id content;
     size_t n = 0;
-    replica_merkle_content_id(texts[release], FILE_SIZE - 1, &content);
+    replica_merkle_content(texts[release], FILE_SIZE - 1, &content);
     for (size_t node = 0; node < VOTERS; node++) {
         bool refers = false;
         assert_int_equal(
@@ -111,7 +114,7 @@ static void a_kept_release_outlasts_the_retention(void **state)
     assert_int_equal(count_voters_with_data(1), 0);
     for (size_t node = 0; node < VOTERS; node++) {
         world_node_crash(three.world, node, true);
-        world_node_start(three.world, node);
+        world_node_boot(three.world, node);
     }
     world_run_for(three.world, 11ull * MINUTE_MS);
     assert_int_equal(count_voters_with_data(0), VOTERS);

@@ -43,8 +43,8 @@ spec:
         - name: server
           image: registry.example/server
           # Resolve the link @current once per load: the files directly in /model can change in the middle of one.
-          # This server keeps its version until it restarts. docs/examples/serve_production.py switches by itself.
-          command: [sh, -c, 'exec python3 serve.py "$(realpath /model/@current)"']
+          # Descriptor 9 keeps the release until the server exits. docs/examples/serve_production.py switches by itself.
+          command: [sh, -c, 'release=$(realpath /model/@current) && exec python3 serve.py "$release" 9<"$release"']
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           volumeMounts:
             - { name: model, mountPath: /model, readOnly: true }

@@ -43,7 +43,7 @@ static int load(const char *tag, size_t release)
     struct replica_view_version version = {.kind = REPLICA_VIEW_TAG};
     snprintf(version.text, sizeof version.text, "%s", tag);
     view.bytes[1]++;
-    const int rv = open_view(WORKER, view, gossip_releases_version(version, &trees[release]));
+    const int rv = open_view(WORKER, view, replica_view_release_version(version, &trees[release]));
     if (rv != 0)
         return rv;
     test_expect_text(three.world, WORKER, &view, "file", texts[release]);

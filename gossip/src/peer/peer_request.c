@@ -7,8 +7,8 @@
 #include "bucket/write/bucket_stage.h"
 #include "gossip/answer.h"
 #include "peer/written.h"
-#include "gossip/releases.h"
 #include "replica/error.h"
+#include "replica/view_partial.h"
 #include "retention/purge.h"
 #include "runtime/own_token.h"
 #include "volume/local/takeover.h"
@@ -45,7 +45,7 @@ static int open_view(struct gossip_peer *peer, const struct gossip_peer_event *e
                                     : replica_view_find_label(peer->views, &options.volume, options.label);
     if (view == NULL && replica_id_is_zero(&options.id))
         gossip_random_id(&peer->random, &options.id);
-    if (view == NULL && !gossip_releases_is_version(&options.version) &&
+    if (view == NULL && !replica_view_asks_for_release(&options.version) &&
         options.flags & REPLICA_VIEW_FIXED) { /* its snapshot is given, so no voter is asked */
         const int rv = replica_view_open(peer->views, &options, &update->log, &view);
         if (rv != 0) {

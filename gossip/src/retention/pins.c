@@ -19,9 +19,9 @@
 #include "replica/layer.h"
 #include "replica/map.h"
 #include "replica/pin_path.h"
-#include "replica/release.h"
 #include "replica/scan.h"
 #include "replica/view_files.h"
+#include "replica/view_partial.h"
 #include "volume/quorum/partial/quorum_partial.h"
 
 #include <assert.h>
@@ -413,7 +413,7 @@ static int is_pinned_in_version(struct look *look, const struct retention_pin *p
     view = parts.is_cut ? replica_pin_path_view(look->retention->views, look->volume, &parts) : NULL;
     look->pin = pin;
     look->names = 0;
-    if (!parts.is_cut || (view != NULL && replica_release_is_view(&replica_view_info(view)->options)))
+    if (!parts.is_cut || (view != NULL && replica_view_is_release(&replica_view_info(view)->options)))
         return is_held_in_layer(look, parts.version);
     return view == NULL ? 0 : replica_view_files_names(view, look->content, is_name_in_cut, look);
 }

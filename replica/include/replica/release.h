@@ -5,7 +5,7 @@
 #ifndef REPLICA_RELEASE_H
 #define REPLICA_RELEASE_H
 
-#include "replica/view_partial.h"
+#include "replica/slice.h"
 
 #define REPLICA_RELEASES_MAX 1024 /* that a replica keeps */
 
@@ -14,12 +14,6 @@ struct replica_release {
     char tag[REPLICA_TAG_NAME_MAX + 1];
 };
 void replica_release_code(struct replica_codec *c, struct replica_release *release);
-
-/* Whether a view was opened by a release's name. It is then the cut at the tag's commit, and reads a partial layer. */
-static inline bool replica_release_is_view(const struct replica_view_options *options)
-{
-    return replica_view_is_cut(options) && replica_view_is_partial(options);
-}
 
 /* Finds a place at which the tag names the tree: the newest one in the history, or else a kept one. With needs_data, no sweep
  * has given up the data of that place. *reads grows. Errors: EXPIRED, CORRUPT, IO, NOMEM. */

@@ -14,6 +14,23 @@ static inline bool replica_view_is_partial(const struct replica_view_options *op
     return !replica_id_is_zero(&options->partial) &&
            (options->snapshot == 0 || options->version.kind == REPLICA_VIEW_TAG);
 }
+/* Whether a view was opened by a release's name (replica/release.h). It is then the cut at the tag's commit, and reads a partial layer. */
+static inline bool replica_view_is_release(const struct replica_view_options *options)
+{
+    return replica_view_is_cut(options) && replica_view_is_partial(options);
+}
+/* The version with which a view is opened on a release, if that tag has named it. tree is not zero. */
+static inline struct replica_view_version replica_view_release_version(struct replica_view_version tag,
+                                                                       const struct replica_id *tree)
+{
+    tag.stamp.commit = *tree;
+    return tag;
+}
+static inline bool replica_view_asks_for_release(const struct replica_view_version *version)
+{
+    return version->kind == REPLICA_VIEW_TAG && !replica_id_is_zero(&version->stamp.commit);
+}
+
 /* Whether the view, or a directory that it has moved, reads that layer. */
 bool replica_view_partial_uses(const struct replica_view *view, const struct replica_id *layer);
 

@@ -3,8 +3,8 @@
 
 #include "gossip/partial.h"
 #include "replica/pin_path.h"
-#include "replica/release.h"
 #include "replica/view_files.h"
+#include "replica/view_partial.h"
 #include "services/api/fs.h"
 
 #include <assert.h>
@@ -91,7 +91,7 @@ static struct origin find_origin(const struct api_call *call, struct api_selecti
     struct replica_view *view =
         pin.is_cut ? replica_pin_path_view(gossip_peer_views(api_peer(call)), volume, &pin) : NULL;
     struct replica_id tree;
-    if (view != NULL && replica_release_is_view(&replica_view_info(view)->options) &&
+    if (view != NULL && replica_view_is_release(&replica_view_info(view)->options) &&
         replica_id_parse(pin.version, &tree) == 0)
         return find_in_layer(call, selection, &pin, tree);
     return (struct origin){.map = pin.is_cut && view == NULL ? NULL : map_of(call, volume),

@@ -16,9 +16,9 @@
 #include "platform/process/log.h"
 #include "replica/condition.h"
 #include "replica/hlc.h"
-#include "replica/release.h"
 #include "replica/tag_note.h"
 #include "replica/tag_store.h"
+#include "replica/view_partial.h"
 #include "replica/view_reader.h"
 #include "services/api/api_internal.h"
 #include "services/api/feature.h"
@@ -319,7 +319,7 @@ static void name_source(struct api_call *call, const struct replica_view_options
     struct tagging *tagging = call->state;
     struct replica_volume *volume = api_call_replica(call);
     struct replica_stamp newest = {.hlc = 0};
-    if (view->version.kind == REPLICA_VIEW_COMMIT && !replica_release_is_view(view))
+    if (view->version.kind == REPLICA_VIEW_COMMIT && !replica_view_is_release(view))
         replica_id_format(&view->version.stamp.commit, tagging->source_name);
     else if (view->version.kind != REPLICA_VIEW_LATEST)
         memcpy(tagging->source_name, view->version.text, sizeof tagging->source_name);

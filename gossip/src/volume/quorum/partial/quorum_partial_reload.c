@@ -8,7 +8,6 @@
 #include "volume/quorum/partial/quorum_partial.h"
 
 #include "gossip/answer.h"
-#include "gossip/releases.h"
 #include "replica/cut.h"
 #include "replica/number.h"
 #include "replica/resolve.h"
@@ -75,7 +74,7 @@ int quorum_partial_reload_prepare(struct gossip_quorum *quorum, struct reload *r
                                   struct attached_volume *attached)
 {
     const struct replica_view *view = reload->open ? NULL : replica_view_find(quorum->views, &reload->view);
-    if (gossip_releases_is_version(&reload->options.version))
+    if (replica_view_asks_for_release(&reload->options.version))
         return prepare_release(reload, reload->options.version.stamp.commit, reload->options.version.text);
     if (reload->open ? !may_open_on_layer(quorum, reload, attached)
                      : reload->is_refresh || quorum_partial_of_view(quorum, view) == NULL)
@@ -384,7 +383,7 @@ static int continue_reloading(const struct reloading *r)
     if (layer == NULL)
         return use_map(r);
     const struct replica_view_options *options = &replica_view_info(view)->options;
-    if (replica_release_is_view(options))
+    if (replica_view_is_release(options))
         return end_unchanged(r, options);
     if (reload->mode == GOSSIP_RELOAD_LOCAL && layer->is_outdated)
         quorum_partial_wake(r->attached, r->update);

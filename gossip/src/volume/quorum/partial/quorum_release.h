@@ -5,7 +5,7 @@
 #ifndef GOSSIP_SRC_QUORUM_RELEASE_H
 #define GOSSIP_SRC_QUORUM_RELEASE_H
 
-#include "gossip/releases.h"
+#include "replica/release.h"
 #include "volume/quorum/partial/quorum_partial.h"
 
 #define RELEASE_TICK_MS     1000

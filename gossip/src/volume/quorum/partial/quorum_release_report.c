@@ -51,7 +51,7 @@ static int list_view(struct gossip_quorum *quorum, const struct replica_view *vi
         !quorum->releases.keeps(quorum->releases.context, view))
         return 0;
     const struct partial_layer *layer =
-        replica_release_is_view(options) ? quorum_partial_of_view(quorum, view) : NULL;
+        replica_view_is_release(options) ? quorum_partial_of_view(quorum, view) : NULL;
     memcpy(release.tag, layer != NULL ? layer->stored.snapshot.release.tag : options->version.text,
            sizeof release.tag);
     struct release_report *report = report_of(quorum, &options->volume);

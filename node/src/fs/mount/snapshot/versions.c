@@ -362,7 +362,8 @@ void mount_versions_open(struct node_mount *mount, const char *name, node_answer
     const struct replica_view_options options = {.volume = shown->volume,
                                                  .sub = replica_view_sub_shown(shown),
                                                  .uid = shown->uid,
-                                                 .version = gossip_releases_version(shown->version, &tree),
+                                                 .version =
+                                                     replica_view_release_version(shown->version, &tree),
                                                  .is_lazy = true};
     open_fixed(mount, &options, &tree, answer, context);
 }

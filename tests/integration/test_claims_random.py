@@ -131,7 +131,7 @@ class Claim:
         self.unpublish(pod, self.pods)
         if pod.open:
             self.complete(pod, {(pod.open[1:],)})
-        if not self.is_shared:
+        if not self.is_shared and not (self.is_manual and self.pods):
             self.sync_model()
 
     def terminate(self, pod):

@@ -115,6 +115,14 @@ class Claims(unittest.TestCase):
                 self.assertEqual(third.execute("select count(*) from t").fetchall(), [(4,)])
             self.machine.unpublish(later)
 
+    def test_a_manual_mount_publishes_nothing_before_its_last_pod_ends(self):
+        first, second = self.publish(commit="manual"), self.publish(commit="manual")
+        write(second, "shard")
+        self.machine.unpublish(first)
+        self.assertEqual(os.listdir(self.publish(read_only=True)), [])
+        self.machine.unpublish(second)
+        self.assertEqual(self.committed("/shard"), b"data")
+
     def test_a_mount_outlives_its_first_pod_and_restarts(self):
         first, second = self.publish(), self.publish()
         write(first, "first")

@@ -166,11 +166,13 @@ static enum csi_status release_mount(struct csi_call *call, const struct csi_tar
     return *ret_kept != NULL ? csi_target_unmount(call, target) : end_mount(call, target);
 }
 
-/* A shared mount commits the files of the pod as they are closed. A held view waits for its last pod. */
+/* A shared mount commits the files of the pod as they are closed. A held or manual view waits for its last pod, because
+ * another pod may be in the middle of a checkpoint. */
 static enum csi_status commit_kept(struct csi_call *call, const struct cli_value *mount)
 {
     const struct replica_id view = cli_value_id(mount, "view");
     if (cli_value_bool(mount, "shared") || cli_value_bool(mount, "held") ||
+        strcmp(cli_value_text(mount, "commit"), "manual") == 0 ||
         cli_value_number(mount, "dirty") + cli_value_number(mount, "committing") == 0 ||
         csi_call_node(call, "view.commit",
                       FIELDS(field_id("view", view.bytes), field_bool("automatic", true))) == CSI_OK ||

@@ -3,6 +3,7 @@
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/edits/edit.h"
 #include "fs/mount/snapshot/shown.h"
+#include "fs/mountd/wire.h"
 
 #include "replica/error.h"
 #include "replica/identity.h"
@@ -277,7 +278,7 @@ static bool is_in_group(fuse_req_t req, gid_t group)
 }
 
 /* A list that says no more than a mode becomes one. As with chmod(2), the set-group-id bit goes if its group is not the
- * caller's. */
+ * caller's. A mount that can be idmapped does not know the caller, and keeps the bit of a directory. */
 static int set_access(struct mount_edit *edit, struct replica_entry *entry, struct attribute *attribute)
 {
     uint32_t mode;
@@ -285,7 +286,9 @@ static int set_access(struct mount_edit *edit, struct replica_entry *entry, stru
     if (mount_acl_read(attribute->value, attribute->n, &mode, &is_mode) != 0)
         return EINVAL;
     entry->mode = (entry->mode & ~0777u) | mode;
-    if (entry->mode & S_ISGID && !is_in_group(edit->req, entry->gid))
+    const bool is_exempt =
+        entry->kind == REPLICA_KIND_DIRECTORY && fuse_req_ctx(edit->req)->uid == WIRE_UNKNOWN_ID;
+    if (entry->mode & S_ISGID && !is_exempt && !is_in_group(edit->req, entry->gid))
         entry->mode &= ~(uint32_t)S_ISGID;
     if (is_mode)
         attribute->value = NULL;

@@ -157,13 +157,8 @@ static int miss_trials(void *context, size_t node, const struct gossip_bucket_or
     return order->operation == GOSSIP_BUCKET_HEAD ? REPLICA_E_NOTFOUND : WORLD_BUCKET_PASS;
 }
 
-/* The voter's endpoint may lead to a backup of the bucket. The registry gives up after 30 days. */
-static void a_voter_with_another_server_erases_nothing(void **state)
+static void disagree_until_expiry(struct world *world)
 {
-    struct test_bucket test;
-    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
-    const size_t objects = world_bucket_count(test.bucket, "s3://");
-    (void)state;
     world_bucket_set_filter(world, miss_trials, NULL);
     for (size_t node = 0; node < 3; node++) {
         world_node_crash(world, node, true);
@@ -172,8 +167,28 @@ static void a_voter_with_another_server_erases_nothing(void **state)
     world_run_for(world, 10000 /* ms */);
     pass_time(world, 29 * GOSSIP_DELETED_KEPT_MS);
     assert_false(world_run_until(world, is_dropped, world, 40000 /* ms */));
+}
+
+/* The voter's endpoint may lead to a backup of the bucket. The registry gives up after 30 days. */
+static void a_voter_with_another_server_erases_nothing(void **state)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+    const size_t objects = world_bucket_count(test.bucket, "s3://");
+    (void)state;
+    disagree_until_expiry(world);
     pass_time(world, 30 * GOSSIP_DELETED_KEPT_MS);
     end_with(&test, objects);
+}
+
+static void an_erasure_continues_when_the_servers_agree_again(void **state)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+    (void)state;
+    disagree_until_expiry(world);
+    world_bucket_set_filter(world, NULL, NULL);
+    end_with(&test, 0);
 }
 
 static void an_erasure_outlasts_an_outage(void **state)
@@ -275,6 +290,7 @@ int main(void)
         cmocka_unit_test(only_the_keys_of_the_volume_are_erased),
         cmocka_unit_test(a_prefix_of_doubtful_ownership_stays),
         cmocka_unit_test(a_voter_with_another_server_erases_nothing),
+        cmocka_unit_test(an_erasure_continues_when_the_servers_agree_again),
         cmocka_unit_test(an_erasure_outlasts_an_outage),
         cmocka_unit_test(an_erasure_continues_after_a_crash),
         cmocka_unit_test(a_recovery_at_any_moment_gets_all_or_nothing),

@@ -178,9 +178,9 @@ static int run_erasure(struct gossip_bucket *bucket, void *job, const struct buc
     int rv;
     BUCKET_TASK (job) {
         BUCKET_AWAIT(job, list_claims(bucket, erasure));
-        if (!is_owner(erasure))
+        if (!is_owner(erasure) && erasure->needed_epoch > 1)
             return drop_volume(bucket, job);
-        /* The claims may be a copy on another server. The trial has to delete its object before the volume is dropped. */
+        /* Another server may have a copy of the claims, or none. The trial has to delete its object before the volume is dropped. */
         while ((rv = bucket_witness_verdict(bucket, erasure->volume)) == REPLICA_E_AGAIN ||
                bucket_job_is_running(bucket, erasure->volume->witness))
             BUCKET_AWAIT(job, bucket_job_sleep(bucket, job, TRIAL_POLL_MS));

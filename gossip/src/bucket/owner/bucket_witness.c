@@ -169,6 +169,9 @@ int bucket_witness_verdict(struct gossip_bucket *bucket, struct bucket_volume *v
         return REPLICA_E_NOMEM;
     if (witness->verdict == VERDICT_EMPTY)
         witness->verdict = VERDICT_NONE;
+    /* No tick repeats the trial of a deleted volume. */
+    witness->is_due |= !witness->is_running && witness->verdict == VERDICT_REFUSED &&
+                       bucket_entry(bucket, volume)->deleted && bucket->time.now_ms >= witness->retry_at_ms;
     if (!witness->is_running && (witness->verdict == VERDICT_NONE || witness->is_due) &&
         begin_trial(bucket, bucket_entry(bucket, volume), witness) != 0)
         return REPLICA_E_NOMEM;

@@ -109,6 +109,8 @@ class Releases(Following):
         os.mkdir(f"{trainer}/step-1")
         self.assertIn(b"1 following mount has switched", self.voter.cli("commit", trainer, "--min-mounts", "1").stderr)
         self.assertEqual(os.listdir(server), ["step-1"])
+        self.mount("--shared", "--read-only", name="shared")
+        self.assertEqual(self.api.call("volume.followers", name=self.v)["not_following"], [])
         commits = self.api.call("volume.followers", name=self.v)["commits"]
         self.cache.cli("hold", server)
         self.publish("step-2", b"")

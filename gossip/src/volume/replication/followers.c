@@ -51,7 +51,8 @@ static struct replica_hash hash_tag(const struct replica_id *volume, const char 
 
 static bool follows(const struct replica_view_options *view, const struct replica_hash *tag)
 {
-    if (replica_view_is_cut(view))
+    if (replica_view_is_cut(view) ||
+        (view->flags & REPLICA_VIEW_SHARED) != 0) /* A shared mount refreshes by itself. */
         return false;
     const struct replica_hash followed = hash_tag(&view->volume, view->version.text);
     return memcmp(&followed, tag, sizeof followed) == 0;

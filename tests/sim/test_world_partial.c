@@ -315,6 +315,39 @@ static void a_moved_tag_comes_as_a_patch(void **state)
     end_scene(&scene);
 }
 
+/* The first release is the tree of the base itself. */
+static void a_release_comes_as_a_patch(void **state)
+{
+    const struct replica_view_version tag = {.kind = REPLICA_VIEW_TAG, .text = "t"};
+    struct scene scene = {0};
+    (void)state;
+    begin(&scene);
+    open_on_layer(&scene, "t");
+    assert_int_equal(await_path(&scene, NULL), 0);
+    struct replica_id tree = layer_of(&scene)->stored.snapshot.tree;
+    for (size_t i = 0; i < 2; i++) {
+        const struct gossip_peer_request request = {
+            .kind = GOSSIP_PEER_VIEW_OPEN,
+            .view_options = {.volume = scene.three.volume,
+                             .sub = {"", 0},
+                             .flags = REPLICA_VIEW_READ_ONLY,
+                             .id = gossip_rpc_id(i + 1),
+                             .version = replica_view_release_version(tag, &tree)}};
+        struct world_call *call = world_call_request(scene.world, READER, &request);
+        struct test_tagging next;
+        assert_int_equal(world_call_wait(scene.world, call), 0);
+        scene.view = request.view_options.id;
+        assert_in_range(layer_of(&scene)->slices, 1, 2);
+        test_publish(&scene.three, 0, "a", "changed");
+        test_tag_prepare(&scene.three, 0, REPLICA_TAG_MOVE, &next);
+        tree = next.view;
+        assert_int_equal(test_tag_commit(&scene.three, 0, &next), 0);
+    }
+    test_expect_text(scene.world, READER, &scene.view, "a", "changed");
+    test_converge(scene.world, 120000);
+    test_three_end(&scene.three);
+}
+
 static void a_tag_comes_whole_once_its_base_has_expired(void **state)
 {
     struct scene scene = {.forgets_soon = true};
@@ -365,6 +398,7 @@ int main(void)
         cmocka_unit_test(the_reader_of_a_tag_notices_a_purge),
         cmocka_unit_test(a_late_slice_does_not_undo_a_purge),
         cmocka_unit_test(a_moved_tag_comes_as_a_patch),
+        cmocka_unit_test(a_release_comes_as_a_patch),
         cmocka_unit_test(a_tag_comes_whole_once_its_base_has_expired),
         cmocka_unit_test(a_patch_does_not_undo_a_purge),
     };

@@ -2,6 +2,7 @@
 #include "volume/replication/bundle.h"
 
 #include "replica/purge.h"
+#include "replica/release.h"
 
 #include <assert.h>
 #include <string.h>
@@ -15,15 +16,18 @@ static int describe_tree(const struct gossip_replication *replication, const str
     const struct replica_tag_path path = replica_tag_pointer_path(subject->tag);
     const struct replica_target_name name = {.path = replica_tag_path_of(&path)};
     struct replica_version pointer = {0};
+    struct replica_release release = {.tree = subject->tree};
+    uint64_t seq = 0;
+    memcpy(release.tag, subject->tag, sizeof release.tag);
     int rv = replica_slice_describe(volume, subject->tag, &bundle->give.snapshot);
-    if (bundle_is_patch(subject)) { /* It is worth more than slices at any size, and after further moves. */
-        bundle->give.snapshot.tree = subject->tree;
+    bundle->give.snapshot.tree = subject->tree; /* The tag may have moved since. */
+    if (bundle_is_patch(subject))               /* It is worth more than slices at any size. */
         return rv != 0 ? rv : replica_patch_check(volume, &bundle->give.snapshot, &subject->base);
-    }
     if (rv == 0)
-        rv = replica_map_get(replica_volume_map(volume), &name, bundle->manifest.image.apply_seq, &pointer);
-    if (rv == 0 && (!replica_id_equal(&bundle->give.snapshot.tree, &subject->tree) ||
-                    !bundle_is_worthwhile(replication, replica_tag_pointer_totals(&pointer.entry).files)))
+        rv = replica_release_find_place(volume, &release, false, &(size_t){0}, &seq);
+    if (rv == 0)
+        rv = replica_map_get(replica_volume_map(volume), &name, seq, &pointer);
+    if (rv == 0 && !bundle_is_worthwhile(replication, replica_tag_pointer_totals(&pointer.entry).files))
         rv = REPLICA_E_REFUSED;
     replica_version_close(&pointer);
     return rv;

@@ -6,13 +6,19 @@
 #include "volume/replication/bundle.h"
 #include "volume/replication/lean.h"
 
+/* Voters find the tree of a release by the tag that has named it. */
+static const char *naming_tag(const struct replica_slice_snapshot *snapshot)
+{
+    return snapshot->is_release ? snapshot->release.tag : snapshot->tag;
+}
+
 /* A layer from before a purge may differ from its tree on the voter. */
 static const struct partial_layer *find_base(const struct gossip_quorum *quorum,
                                              const struct replica_partial *wanted)
 {
     REPLICA_LIST_EACH (const struct partial_layer, layer, &quorum->partials.layers, link)
         if (layer->is_complete && replica_id_equal(&layer->stored.volume, &wanted->volume) &&
-            strcmp(layer->stored.snapshot.tag, wanted->snapshot.tag) == 0 &&
+            strcmp(layer->stored.snapshot.tag, naming_tag(&wanted->snapshot)) == 0 &&
             layer->stored.snapshot.purges_n == wanted->snapshot.purges_n)
             return layer;
     return NULL;
@@ -22,7 +28,7 @@ static void ask_for_bundle(struct gossip_quorum *quorum, struct partial_layer *l
 {
     const struct replica_slice_snapshot *snapshot = &layer->stored.snapshot;
     struct bundle_subject subject = {.kind = BUNDLE_TREE, .tree = snapshot->tree};
-    memcpy(subject.tag, snapshot->tag, sizeof subject.tag);
+    memcpy(subject.tag, naming_tag(snapshot), sizeof subject.tag);
     const struct partial_layer *base = layer->has_tried_patch ? NULL : find_base(quorum, &layer->stored);
     layer->has_tried_patch = true;
     layer->has_tried_bundle = base == NULL;

@@ -85,6 +85,7 @@ class Deploys(ServiceTest):
         with open(f"{first}/same", "rb") as old:
             self.deploy(3)
             unused = self.resolve()
+            os.stat(f"{unused}/same")
             self.deploy(4)
             self.assertTrue(os.path.samestat(os.fstat(old.fileno()), os.stat(f"{self.resolve()}/same")))
             since = time.monotonic()

@@ -100,6 +100,54 @@ class Deploys(Following):
                          ["alias", "linked", "same"])
         self.assertEqual((read(f"{first}/changed"), read(f"{top}/@current/changed")), (b"c" * SIZE, b"2" * SIZE))
 
+    def test_a_rollback_advances_the_ctime_of_a_reused_inode(self):
+        self.create()
+        for name in ("same", "changed"):
+            self.publish(name, b"1" * SIZE)
+        self.voter.cli("tag", self.v, "first")
+        current = self.serve("--follow") + "/@current/"
+        with open(f"{current}changed", "rb") as file:
+            first = times(current)
+            self.publish("changed", b"2" * SIZE)
+            self.deploy()
+            second = times(current)
+            self.assertEqual(os.fstat(file.fileno()).st_ctime_ns, first["changed"][1])
+            self.deploy("@first")
+            self.assertGreater(times(current)["changed"][1], second["changed"][1])
+            self.assertEqual(times(current)["same"], first["same"])
+
+    def check_linked_sub_path(self, follow):
+        def move_link(target):
+            self.link("symbolic", "latest", target)
+            self.voter.cli("tag", self.v, "production", "--force")
+
+        for name in ("s1", "s2"):
+            self.publish(f"{name}/f", name.encode())
+        self.link("symbolic", "latest", "s1")
+        head = self.serve(follow, sub=":latest")
+        first = os.readlink(f"{head}/@current")
+        self.voter.cli("rm", "-r", self.v, "/s1")
+        move_link("s2")
+        self.await_state(head, "stalled")
+        self.assertIn(b"mount its parent", self.cache.cli("reload", head, check=None).stderr)
+        worker = self.mount(volume=f"{self.v}@production:latest", name="worker")
+        self.assertEqual((read(f"{head}/@current/f"), read(f"{worker}/@current/f")), (b"s1", b"s2"))
+        self.assertRaises(FileNotFoundError, os.stat, f"{worker}/{first}")
+        self.assertRaises(FileNotFoundError, os.stat, f"{head}/" + os.readlink(f"{worker}/@current"))
+        self.api.reload(self.view)
+        self.publish("s1/f", b"new")
+        move_link("s1")
+        self.expect(head, "f", b"new")
+        self.assertEqual(read(self.mount(volume=f"{self.v}@production:latest", name="late") + f"/{first}/f"), b"s1")
+
+    def test_a_mount_refuses_releases_in_which_its_sub_path_leads_elsewhere(self):
+        self.create()
+        self.check_linked_sub_path("--follow")
+
+    def test_a_warming_mount_on_a_layer_refuses_them_too(self):
+        self.create("off", LAYERED)
+        self.check_linked_sub_path("--follow=warm")
+
     def test_warming_follows_new_links_to_files_that_the_server_never_had(self):
         self.create()
         data = {path: random.randbytes(SIZE) for path in ("v1/weights", "blobs/nested", "blobs/direct", "v2/weights")}

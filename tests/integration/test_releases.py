@@ -101,6 +101,7 @@ class Releases(Following):
         self.assertEqual(json.loads(result.stdout)["not_following"], [{"node": "cache", "path": fixed, "mounts": 1}])
         result = self.voter.cli("tag", self.v, "prodcution", "--min-mounts", "1", "--timeout", "3", check=3)
         self.assertIn(b"--min-mounts is 1, and 0 mounts follow it", result.stderr)
+        self.assertIn(b"--min-mounts is for", self.voter.cli("tag", self.v, "--list", "--min-mounts", "2", check=2).stderr)
 
     def test_a_commit_waits_for_the_mounts_that_follow_the_volume(self):
         self.begin()
@@ -117,7 +118,8 @@ class Releases(Following):
         self.assertEqual(self.api.call("volume.followers", name=self.v, commits=commits)["switched"], 1)
         self.assertEqual([node["state"] for node in self.api.call("volume.followers", name=self.v)["nodes"]], ["held"])
         self.cache.cli("hold", server, "--release")
-        self.voter.cli("commit", trainer, "--wait")
+        result = json.loads(self.voter.cli("commit", trainer, "--wait", "--json").stdout)
+        self.assertEqual([result[key] for key in ("commit", "switched", "pending", "nodes")], [None, 1, 0, []])
         self.assertTrue(os.path.exists(f"{server}/step-2"))
 
 

@@ -104,3 +104,9 @@ def test_a_pipeline_waits_for_its_servers(node, volume, tmp_path, version):
         assert (tmp_path / "config").read_text() == "second"
     finally:
         node.cli("umount", str(tmp_path))
+
+
+def test_a_wait_checks_its_arguments(volume):
+    for name, value in ("min_mounts", -1), ("min_mounts", "2"), ("timeout", -1), ("timeout", None), ("timeout", float("nan")):
+        with pytest.raises(remora.Invalid, match=name):
+            volume.wait_for_mounts(**{"min_mounts": 0, name: value})

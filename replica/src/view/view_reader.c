@@ -105,7 +105,7 @@ void replica_view_picture_destroy(struct replica_view_picture **picture)
     *picture = NULL;
 }
 
-/* An advanced picture of a tag shows the tree that the tag names by then. If the tag is gone, the reload is going to fail,
+/* An advanced picture of a tag shows the tree that the tag names by then. If the view cannot follow, the reload is going to fail,
  * so the picture shows the view as it is. */
 static int set_snapshot(struct replica_view *view, uint64_t snapshot)
 {
@@ -116,7 +116,7 @@ static int set_snapshot(struct replica_view *view, uint64_t snapshot)
     rv = replica_view_sub_follow_tag(view, snapshot, &moved);
     if (rv == 0)
         view->info.options.snapshot = snapshot;
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_CONFLICT ? 0 : rv;
 }
 
 static int load(const struct replica_view_picture *picture, struct replica_view *view)

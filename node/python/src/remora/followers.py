@@ -7,7 +7,7 @@ import time
 import warnings
 from typing import TYPE_CHECKING, Any
 
-from .errors import Conflict, Error, Indeterminate
+from .errors import Conflict, Error, Indeterminate, Invalid
 from .view import call
 
 if TYPE_CHECKING:
@@ -29,9 +29,13 @@ def wait_for_mounts(self: Volume, min_mounts: int = 1, *, timeout: float = 30) -
     a mount is stalled, Conflict if the tag moves again, and Indeterminate if a node is too old to report.
 
         volume.commit()
-        volume.wait_for_mounts(min_mounts=0)
-        volume.at("production").wait_for_mounts(min_mounts=0)
+        volume.wait_for_mounts()
+        volume.at("production").wait_for_mounts(min_mounts=2)
     """
+    if not isinstance(min_mounts, int) or min_mounts < 0:
+        raise Invalid(f"`min_mounts` must be an integer of at least 0, not {min_mounts!r}")
+    if not isinstance(timeout, (int, float)) or not timeout >= 0:
+        raise Invalid(f"`timeout` must be at least 0 seconds, not {timeout!r}")
     volume, _, tag = self.name.partition("@")
     method = "tag.followers" if tag else "volume.followers"
     params = {"name": volume, "tag": tag} if tag else {"name": volume}

@@ -5,6 +5,7 @@
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/patience.h"
 #include "tools/cli/view.h"
+#include "tools/cli/volume/deploy.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,8 +18,13 @@ static bool is_nothing(const struct remora_commit *commit)
     return strspn(commit->commit, "0") == strlen(commit->commit);
 }
 
+static bool is_awaited(const struct cli *cli)
+{
+    return cli->args.verb->run == cli_views_commit && cli_deploy_is_awaited(cli);
+}
+
 static void print_commit(const struct cli *cli, const struct remora_commit *commit,
-                         const struct cli_count *count)
+                         const struct cli_count *count, const struct field *mounts)
 {
     const struct field *counts = count == NULL ? NULL
                                                : FIELDS(field_uint("files", count->files),
@@ -31,7 +37,7 @@ static void print_commit(const struct cli *cli, const struct remora_commit *comm
                                field_uint("whole_files", commit->whole_files),
                                field_text("whole_reason", commit->whole_reason), field_group(counts),
                                field_texts("lost", commit->lost, commit->lost_n),
-                               field_texts("unseen", commit->unseen, commit->unseen_n)));
+                               field_texts("unseen", commit->unseen, commit->unseen_n), field_group(mounts)));
 }
 
 static const char *describe_whole(const char *reason)
@@ -104,7 +110,8 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
 void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *count,
                      const struct remora_commit *commit)
 {
-    print_commit(cli, commit, count);
+    if (!is_awaited(cli))
+        print_commit(cli, commit, count, NULL);
     say_commit(cli, what, count, commit);
     if (is_nothing(commit) && cli_flag(cli, "message"))
         cli_warn("the message was not recorded, because there was nothing to commit%s",
@@ -135,6 +142,33 @@ static void tell_origin(struct cli *cli)
         cli_say(cli, "it was written under the label %s, by `remora run` or another program", state.label);
 }
 
+struct committed {
+    const struct cli *cli;
+    char volume[CLI_VIEW_TEXT];
+};
+
+static void note_volume(void *context, const struct cli_value *view)
+{
+    struct committed *committed = context;
+    const struct replica_id id = cli_value_id(view, "view");
+    if (memcmp(id.bytes, committed->cli->view.id, sizeof id.bytes) == 0)
+        snprintf(committed->volume, sizeof committed->volume, "%s", cli_value_text(view, "volume"));
+}
+
+int cli_commit_await(struct cli *cli, const struct remora_commit *commit)
+{
+    if (!is_awaited(cli))
+        return 0;
+    struct committed committed = {.cli = cli};
+    struct cli_value *poll = NULL;
+    const int error = cli_view_each(cli, &(struct cli_view_query){0}, note_volume, &committed);
+    const int code =
+        error != 0 ? cli_call_fail(cli, error, NULL) : cli_deploy_wait(cli, committed.volume, NULL, &poll);
+    print_commit(cli, commit, NULL, poll == NULL ? NULL : CLI_DEPLOY_FIELDS(poll));
+    cli_value_destroy(&poll);
+    return code;
+}
+
 int cli_commit(struct cli *cli, const char *what, const struct cli_count *count)
 {
     struct remora_commit commit;
@@ -144,8 +178,9 @@ int cli_commit(struct cli *cli, const char *what, const struct cli_count *count)
     cli_commit_tell(cli, what, count, &commit);
     if (!is_nothing(&commit))
         tell_origin(cli);
+    code = cli_commit_await(cli, &commit);
     remora_commit_free(&commit);
-    return 0;
+    return code;
 }
 
 /* Moves the paths of `next` behind those of `all`. False: out of memory. */

@@ -189,8 +189,8 @@ static int open_on_layer(const struct reloading *r)
         rv = quorum_partial_ask_slice(r->quorum, layer, &missed, PARTIAL_LOOKUP_SIZE, r->update);
         return rv != 0 ? rv : await_layer(r);
     }
-    if ((options->flags & REPLICA_VIEW_FIXED) != 0 && root.links > 0)
-        rv = REPLICA_E_NOTFOUND; /* A link would lead a mount out of its sub-path. */
+    if ((options->flags & REPLICA_VIEW_FIXED) != 0 && root.reason[0] != '\0')
+        rv = REPLICA_E_NOTFOUND; /* The release does not have the mount's sub-path. */
     options->version.stamp = layer->stored.snapshot.release.stamp;
     options->partial = layer->stored.id;
     options->snapshot = 0;

@@ -285,8 +285,13 @@ static int follow_tag(struct gossip_quorum *quorum, struct reload *reload, struc
         return 0;
     snprintf(reason, sizeof reason, "the tag \"%s\" was deleted; the view still shows the files that it had",
              replica_view_info(view)->options.version.text);
-    quorum_reader_end_fail(quorum, reload, rv, rv == REPLICA_E_NOTFOUND ? reason : replica_error_text(rv),
-                           update);
+    quorum_reader_end_fail(
+        quorum, reload, rv,
+        rv == REPLICA_E_NOTFOUND ? reason
+        : rv == REPLICA_E_CONFLICT
+            ? "a symbolic link in the sub-path has changed; mount its parent directory to follow the tag"
+            : replica_error_text(rv),
+        update);
     return rv;
 }
 

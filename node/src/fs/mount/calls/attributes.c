@@ -160,8 +160,7 @@ static void adapt_to_tag(struct node_mount *mount, struct replica_path path,
                          const struct replica_version *version, struct mount_found *found)
 {
     const struct replica_path within = mount_versions_strip(mount, path);
-    found->apply_seq = MOUNT_SEQ_OF_TAG;
-    found->ctime_ns = mount_changes_ctime(mount, within, found, version->time_ms);
+    mount_changes_set_ctime(mount, path, version->time_ms, found);
     if (within.size < path.size && mount_twins_accepts(&version->entry))
         mount_twins_make(mount, number_of(mount, within, version, found->bytes), found);
 }

@@ -160,6 +160,7 @@ static void remove_handle(struct node_mount *mount, struct mount_handle *handle)
     replica_table_remove(&mount->handles, &handle->slot);
     mount_directory_free_listing(handle->listing);
     replica_buffer_close(&handle->position);
+    replica_buffer_close(&handle->trees);
     free(handle);
 }
 

@@ -18,8 +18,9 @@ struct mount_handle {
     struct mount_inode
         *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
     bool is_directory, is_writer;
-    uint32_t looked_up_s;    /* of the first name of its inode, at the open */
-    struct listing *listing; /* directory.c; NULL until the directory is read */
+    uint32_t looked_up_s;        /* of the first name of its inode, at the open */
+    struct replica_buffer trees; /* the ids of those in which a twin may have been opened (twins.h) */
+    struct listing *listing;     /* directory.c; NULL until the directory is read */
     /* How far a directory has been read: the uint64 number of names before the page, the last of those names, and the
      * page's names. Each name follows a byte with its length. */
     struct replica_buffer position;

@@ -1,4 +1,5 @@
 /* What was looked up becomes an inode, or is one that the kernel knows already. */
+#include "fs/mount/inodes/inodes_ctime.h"
 #include "fs/mount/inodes/inodes_internal.h"
 
 #include "platform/process/loop.h"
@@ -227,7 +228,7 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         inode = make(inodes, found, number);
     rv = inode == NULL ? REPLICA_E_NOMEM : inodes_add_name(inodes, parent, text, n, inode);
     parent->users--;
-    if (rv == 0 && found->apply_seq != MOUNT_SEQ_OF_TAG)
+    if (rv == 0 && found->apply_seq < MOUNT_SEQ_OF_DEPLOY)
         mount_inodes_ctime_relink(inodes, inode);
     if (rv == 0 && old != NULL)
         inodes_lineage_replace(inodes, old, inode);

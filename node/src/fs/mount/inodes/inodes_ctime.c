@@ -5,6 +5,7 @@
  * mount has shown it from the start. A version that the view wrote has the time of the change; if the kernel has
  * forgotten the inode since, the time of the view's latest change stands in. A ctime may thus be too late, which costs
  * a tool some needless work, but never too early. */
+#include "fs/mount/inodes/inodes_ctime.h"
 #include "fs/mount/inodes/inodes_internal.h"
 
 #include <assert.h>
@@ -82,7 +83,7 @@ int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount
 {
     const int64_t edited_ns = atomic_load(&inodes->edited_ns);
     int64_t reloaded_ns = 0, now_ns;
-    if (found->apply_seq == MOUNT_SEQ_OF_TAG)
+    if (found->apply_seq >= MOUNT_SEQ_OF_DEPLOY)
         return found->ctime_ns;
     /* Directories and files with hard links also change without getting a new version. */
     if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
@@ -108,9 +109,11 @@ bool inodes_ctime_is_changed(const struct mount_inode *inode, const struct mount
 void inodes_ctime_refresh(const struct mount_inodes *inodes, struct mount_inode *inode,
                           const struct mount_found *found)
 {
+    if (found->apply_seq == MOUNT_SEQ_OF_DEPLOY)
+        advance(inode, found->ctime_ns);
     if (inodes_ctime_is_changed(inode, found))
-        advance(inode, found->apply_seq == MOUNT_SEQ_OF_TAG ? last_reload_ns(inodes)
-                                                            : inodes_ctime_first(inodes, found));
+        advance(inode, found->apply_seq >= MOUNT_SEQ_OF_DEPLOY ? last_reload_ns(inodes)
+                                                               : inodes_ctime_first(inodes, found));
     if (found->mtime_ns != inode->found.mtime_ns)
         inode->mtime_move = inodes->move;
     inode->is_mtime_moving = found->draft;

@@ -1,6 +1,8 @@
 #include "fs/mount/snapshot/changes.h"
 
+#include "fs/mount/inodes/inodes_ctime.h"
 #include "fs/mount/snapshot/shown.h"
+#include "fs/mount/snapshot/versions.h"
 #include "replica/error.h"
 #include "replica/tag_store.h"
 #include "replica/tree.h"
@@ -227,10 +229,12 @@ void mount_changes_show(struct node_mount *mount, const struct replica_view_opti
     mount->changes.tree = tree;
 }
 
-int64_t mount_changes_ctime(struct node_mount *mount, struct replica_path path,
-                            const struct mount_found *found, uint64_t commit_ms)
+void mount_changes_set_ctime(struct node_mount *mount, struct replica_path path, uint64_t commit_ms,
+                             struct mount_found *found)
 {
-    const uint64_t keys[] = {key_of_path(mount, path), found->object != 0 ? found->bytes : 0};
+    const struct replica_path within = mount_versions_strip(mount, path);
+    const uint64_t keys[] = {key_of_path(mount, within), found->object != 0 ? found->bytes : 0};
+    char shown[2 * REPLICA_ID_SIZE + 1];
     pthread_mutex_lock(&mount->lock);
     int64_t ctime_ns = mount->changes.others_ns;
     for (size_t i = 0; i < 2; i++) {
@@ -238,6 +242,12 @@ int64_t mount_changes_ctime(struct node_mount *mount, struct replica_path path,
         if (changed != NULL && changed->at_ns > ctime_ns)
             ctime_ns = changed->at_ns;
     }
+    /* Unless it stems from a restart, others_ns without any times is that of a move that counts for all paths. */
+    const bool is_deployed = ctime_ns > mount->changes.others_ns ||
+                             (ctime_ns != 0 && mount->changes.times.n == 0 && !mount->is_restored);
+    replica_id_format(&mount->changes.tree, shown);
     pthread_mutex_unlock(&mount->lock);
-    return ctime_ns != 0 ? ctime_ns : past_ns(commit_ms);
+    const bool is_current = within.size < path.size && memcmp(path.text + 1, shown, sizeof shown - 1) == 0;
+    found->apply_seq = is_deployed && is_current ? MOUNT_SEQ_OF_DEPLOY : MOUNT_SEQ_OF_TAG;
+    found->ctime_ns = ctime_ns != 0 ? ctime_ns : past_ns(commit_ms);
 }

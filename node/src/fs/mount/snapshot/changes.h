@@ -12,9 +12,9 @@
 bool mount_changes_find(struct node_mount *mount, void (*done)(void *context), void *context);
 /* Loop only, with mount->lock held. A picture of the view of a tag is being published. */
 void mount_changes_show(struct node_mount *mount, const struct replica_view_options *view);
-/* Any thread. The ctime of what was found at a path of the tag's tree. commit_ms is the time of its version. */
-int64_t mount_changes_ctime(struct node_mount *mount, struct replica_path path,
-                            const struct mount_found *found, uint64_t commit_ms);
+/* Any thread. Sets ctime_ns and apply_seq of what was found at a path of the mount. commit_ms is the time of its version. */
+void mount_changes_set_ctime(struct node_mount *mount, struct replica_path path, uint64_t commit_ms,
+                             struct mount_found *found);
 void mount_changes_close(struct node_mount *mount);
 
 #endif

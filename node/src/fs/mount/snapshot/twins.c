@@ -23,13 +23,22 @@ void mount_twins_make(const struct node_mount *mount, uint64_t number, struct mo
     found->object_id = (struct replica_id){{0}};
 }
 
-void mount_twins_note_use(struct node_mount *mount, const struct mount_handle *handle)
+/* The first call fixes the handle's trees. Without memory for them, the next call tries again. */
+void mount_twins_note_use(struct node_mount *mount, struct mount_handle *handle)
 {
+    struct replica_id tree;
     if (!mount_found_is_twin(&handle->inode->found)) {
-        mount_versions_note_use(mount, handle->inode);
+        if (mount->versions.kept.size > 0 && mount_versions_find_tree(mount, handle->inode, &tree))
+            mount_versions_note_use(mount, &tree);
         return;
     }
-    for (const struct mount_name *name = handle->inode->names; name != NULL; name = name->next_of_inode)
-        if (name->looked_up_s + RACE_S >= handle->looked_up_s)
-            mount_versions_note_use(mount, name->parent);
+    if (handle->trees.size == 0 || handle->trees.failed) {
+        replica_buffer_clear(&handle->trees);
+        for (const struct mount_name *name = handle->inode->names; name != NULL; name = name->next_of_inode)
+            if (name->looked_up_s + RACE_S >= handle->looked_up_s &&
+                mount_versions_find_tree(mount, name->parent, &tree))
+                (void)replica_buffer_append(&handle->trees, &tree, sizeof tree);
+    }
+    for (size_t at = 0; at < handle->trees.size; at += sizeof tree)
+        mount_versions_note_use(mount, (const void *)(handle->trees.data + at));
 }

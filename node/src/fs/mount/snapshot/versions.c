@@ -73,12 +73,19 @@ static bool find_owner(const struct replica_view *view, struct replica_id *ret_o
            parse_hex(options->label + strlen(NODE_MOUNT_VERSION_LABEL), ret_owner);
 }
 
+/* A symbolic link may lead elsewhere in another tree. A mount never shows anything outside its own root. */
+static bool has_same_root(const struct node_mount *mount, const struct replica_view *view)
+{
+    const struct replica_path root = replica_view_sub_shown(&replica_view_info(view)->options);
+    return replica_bytes_compare(root.text, root.size, mount->options.sub.text, mount->options.sub.size) == 0;
+}
+
 static bool is_shown_by(const struct node_mount *mount, const struct replica_view *view)
 {
     const struct replica_id *id = &replica_view_info(view)->options.id;
     struct replica_id owner = *id;
     (void)find_owner(view, &owner);
-    return replica_id_equal(&owner, &mount->origin.view) &&
+    return replica_id_equal(&owner, &mount->origin.view) && has_same_root(mount, view) &&
            replica_view_find(mounts_views(mount->mounts), id) != NULL;
 }
 
@@ -292,18 +299,20 @@ static void forget(struct node_mount *mount, struct kept_tree *kept)
     memmove(kept, mount->versions.kept.data + mount->versions.kept.size, sizeof *kept);
 }
 
-void mount_versions_note_use(struct node_mount *mount, const struct mount_inode *inode)
+bool mount_versions_find_tree(const struct node_mount *mount, const struct mount_inode *inode,
+                              struct replica_id *ret_tree)
 {
     const struct mount_name *name = inode->names;
     struct replica_path rest;
-    struct replica_id tree;
-    if (mount->versions.kept.size == 0)
-        return;
     while (name != NULL && name->parent != &mount->inodes.root)
         name = name->parent->names;
-    if (name != NULL && parse_path((struct replica_path){name->text, name->size}, &tree, &rest) &&
-        find_kept(mount, &tree) != NULL)
-        renew(mount, &tree);
+    return name != NULL && parse_path((struct replica_path){name->text, name->size}, ret_tree, &rest);
+}
+
+void mount_versions_note_use(struct node_mount *mount, const struct replica_id *tree)
+{
+    if (find_kept(mount, tree) != NULL)
+        renew(mount, tree);
 }
 
 /* Keeping and expiry */
@@ -360,7 +369,7 @@ void mount_versions_open(struct node_mount *mount, const char *name, node_answer
     }
     const struct replica_view_options *shown = &replica_view_info(view)->options;
     const struct replica_view_options options = {.volume = shown->volume,
-                                                 .sub = replica_view_sub_shown(shown),
+                                                 .sub = replica_view_sub_requested(view),
                                                  .uid = shown->uid,
                                                  .version =
                                                      replica_view_release_version(shown->version, &tree),
@@ -382,6 +391,8 @@ static bool has_expired(struct node_mount *mount, const struct replica_view *sho
 {
     const struct replica_id tree = tree_of(view), current = tree_of(shown);
     bool expired = false;
+    if (!has_same_root(mount, view))
+        return true;
     pthread_mutex_lock(&mount->inodes.lock);
     struct kept_tree *kept = find_kept(mount, &tree);
     if (kept == NULL)

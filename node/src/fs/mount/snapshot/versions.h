@@ -34,14 +34,16 @@ int mount_versions_list(const struct mount_reader *reader, struct replica_path a
 struct replica_path mount_versions_strip(const struct node_mount *mount, struct replica_path path);
 /* Loop only. Returns the view that shows a path of the mount, and makes the path relative to that view. */
 struct replica_id mount_versions_find_view(const struct node_mount *mount, struct replica_path *path);
-/* Any thread; the lock of inodes is held. The inode is open, so its tree is in use. */
-void mount_versions_note_use(struct node_mount *mount, const struct mount_inode *inode);
+/* Any thread; the lock of inodes is held. These find the @TREE above an inode, and record that something in a tree is open. */
+bool mount_versions_find_tree(const struct node_mount *mount, const struct mount_inode *inode,
+                              struct replica_id *ret_tree);
+void mount_versions_note_use(struct node_mount *mount, const struct replica_id *tree);
 
 /* Loop only. Keeps the tree that the mount shows, which a reload is about to replace. `answer` gets the peer's answer. */
 void mount_versions_keep(struct node_mount *mount, node_answer_fn answer, void *context);
 /* Any thread. Whether a name in the mount's root can be that of a release. */
 bool mount_versions_is_name(const struct node_mount *mount, const char *name);
-/* Loop only. Opens the release with such a name. `answer` gets 0 or EXISTS if the next picture has it, and NOTFOUND if the tag
+/* Loop only. Opens the release with such a name. `answer` gets 0 or EXISTS if the lookup can be repeated, and NOTFOUND if the tag
  * has no such release. */
 void mount_versions_open(struct node_mount *mount, const char *name, node_answer_fn answer, void *context);
 /* Loop only, about once a second. Closes the views of the trees that have expired. */

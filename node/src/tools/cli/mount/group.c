@@ -3,6 +3,7 @@
 #include "client/client.h"
 #include "platform/process/loop.h"
 #include "tools/cli/mount/choice.h"
+#include "tools/cli/volume/deploy.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -149,6 +150,7 @@ int cli_group_commit(struct cli *cli)
     if (code != 0)
         return code;
     cli_commit_tell(cli, "group committed", NULL, &commit);
+    code = cli_commit_await(cli, &commit);
     remora_commit_free(&commit);
-    return 0;
+    return code;
 }

@@ -5,33 +5,8 @@
 #include "tools/cli/mount/drafts.h"
 #include "tools/cli/mount/group.h"
 #include "tools/cli/view.h"
-#include "tools/cli/volume/deploy.h"
 
 #include <string.h>
-
-struct committed {
-    const struct cli *cli;
-    char volume[CLI_VIEW_TEXT];
-};
-
-static void note_volume(void *context, const struct cli_value *view)
-{
-    struct committed *committed = context;
-    const struct replica_id id = cli_value_id(view, "view");
-    if (memcmp(id.bytes, committed->cli->view.id, sizeof id.bytes) == 0)
-        snprintf(committed->volume, sizeof committed->volume, "%s", cli_value_text(view, "volume"));
-}
-
-static int await_followers(struct cli *cli)
-{
-    struct committed committed = {.cli = cli};
-    struct cli_value *poll = NULL;
-    const int error = cli_view_each(cli, &(struct cli_view_query){0}, note_volume, &committed);
-    const int code =
-        error != 0 ? cli_call_fail(cli, error, NULL) : cli_deploy_wait(cli, committed.volume, NULL, &poll);
-    cli_value_destroy(&poll);
-    return code;
-}
 
 int cli_views_commit(struct cli *cli)
 {
@@ -42,7 +17,7 @@ int cli_views_commit(struct cli *cli)
         code = cli_group_commit(cli);
     else if ((code = cli_choice_view(cli, cli->args.words[0], NULL)) == 0)
         code = cli_commit(cli, "committed", NULL);
-    return code == 0 && cli_deploy_is_awaited(cli) ? await_followers(cli) : code;
+    return code;
 }
 
 static void print_reload(struct cli *cli, const struct remora_reload *reload)

@@ -82,9 +82,7 @@ static int tag_and_wait(struct cli *cli, const char *method, const struct field 
     if (cli->json && poll != NULL)
         cli_print_json(cli, FIELDS(cli_value_pick(tag, "tag"), cli_value_pick(tag, "source"),
                                    cli_value_pick(tag, "files"), cli_value_pick(tag, "size"),
-                                   cli_value_pick(poll, "switched"), cli_value_pick(poll, "pending"),
-                                   cli_value_pick(poll, "offline"), cli_value_pick(poll, "nodes"),
-                                   cli_value_pick(poll, "not_following"),
+                                   field_group(CLI_DEPLOY_FIELDS(poll)),
                                    cli_value_field("release", cli_value_get(poll, "tree"))));
     cli_value_destroy(&tag);
     cli_value_destroy(&poll);
@@ -120,8 +118,8 @@ int cli_verb_tag(struct cli *cli)
         return cli_fail(CLI_REFUSED,
                         "--if-at is for moving a tag: `remora tag VOL[@NEW] NAME --force --if-at X`");
     if (cli_deploy_is_awaited(cli) && (!has_name || cli_flag(cli, "delete")))
-        return cli_fail(CLI_REFUSED,
-                        "--wait is for creating or moving a tag: `remora tag VOL[@X] NAME --wait`");
+        return cli_fail(CLI_REFUSED, "%s is for creating or moving a tag: `remora tag VOL[@X] NAME`",
+                        cli_flag(cli, "wait") ? "--wait" : "--min-mounts");
     if (has_name)
         return edit_tag(cli);
     code = cli_connect(cli);

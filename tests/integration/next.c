@@ -72,10 +72,22 @@ static bool may_grow(const uint8_t *frame)
     return frame[0] != GOSSIP_MODULE_SWARM || (frame[1] != 4 && frame[1] != 6 && frame[1] != 10);
 }
 
-/* A WISH omits the position 0, which must be there before a field can follow it. */
-static bool lacks_position(const uint8_t *frame, size_t n)
+/* Some messages omit empty fields at their end, which must be there before another can follow. Each has one byte. */
+struct omission {
+    uint8_t start[FRAME_HEADER + 1], n, fields[2];
+};
+
+static struct omission find_omission(const uint8_t *frame, size_t n)
 {
-    return n > FRAME_HEADER && frame[0] == GOSSIP_MODULE_SWARM && frame[1] == 7 && frame[2] == 0x95;
+    static const struct omission OMISSIONS[] = {
+        {{GOSSIP_MODULE_SWARM, 7, 0x95}, 1, {0}},            /* WISH */
+        {{GOSSIP_MODULE_SWARM, 2, 0x97}, 2, {0, 0x90}},      /* MAP */
+        {{GOSSIP_MODULE_QUORUM, 40, 0x93}, 2, {0xc2, 0x90}}, /* SNAPSHOT_ASK */
+    };
+    for (size_t i = 0; n > FRAME_HEADER && i < sizeof OMISSIONS / sizeof *OMISSIONS; i++)
+        if (memcmp(frame, OMISSIONS[i].start, sizeof OMISSIONS[i].start) == 0)
+            return OMISSIONS[i];
+    return (struct omission){.n = 0};
 }
 
 /* The head of an array with `more` further items, at `to`. Returns its size; *ret_before: that of the old one. 0: not
@@ -101,9 +113,10 @@ int __wrap_node_transport_send(struct node_transport *transport, enum node_chann
                                const struct replica_id *to, const char *endpoint, void *bytes, size_t n)
 {
     uint8_t *frame = bytes, head[3], *next;
-    const unsigned zeros = lacks_position(frame, n);
+    const struct omission omission = find_omission(frame, n);
+    const unsigned omitted = omission.n;
     size_t before = 0, size = channel == NODE_CHANNEL_CONTROL && n > FRAME_HEADER + 3 && may_grow(frame)
-                                  ? grow_head(frame + FRAME_HEADER, zeros + 1, head, &before)
+                                  ? grow_head(frame + FRAME_HEADER, omitted + 1, head, &before)
                                   : 0;
     const char *without = getenv("REMORA_WITHOUT");
     if (channel == NODE_CHANNEL_CONTROL && without != NULL && frame[0] == atoi(without)) {
@@ -112,14 +125,15 @@ int __wrap_node_transport_send(struct node_transport *transport, enum node_chann
     }
     if (channel == NODE_CHANNEL_CONTROL)
         record(frame, n);
-    next = size == 0 ? NULL : calloc(1, n + size + zeros + sizeof FIELD);
+    next = size == 0 ? NULL : calloc(1, n + size + omitted + sizeof FIELD);
     if (next == NULL)
         return __real_node_transport_send(transport, channel, to, endpoint, bytes, n);
     memcpy(next, frame, FRAME_HEADER);
     memcpy(next + FRAME_HEADER, head, size);
     memcpy(next + FRAME_HEADER + size, frame + FRAME_HEADER + before, n - FRAME_HEADER - before);
-    memcpy(next + n + size - before + zeros, FIELD, sizeof FIELD - 1);
+    memcpy(next + n + size - before, omission.fields, omitted);
+    memcpy(next + n + size - before + omitted, FIELD, sizeof FIELD - 1);
     free(bytes);
     return __real_node_transport_send(transport, channel, to, endpoint, next,
-                                      n + size - before + zeros + sizeof FIELD - 1);
+                                      n + size - before + omitted + sizeof FIELD - 1);
 }

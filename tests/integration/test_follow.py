@@ -8,10 +8,12 @@ import random
 import shutil
 import signal
 import subprocess
+import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import metrics
-from remora import REMORA, ApiError, Cluster, Node, Threads, free_ports, run, scale, scratch, wait_for
+from remora import REMORA, ApiError, Cluster, Node, Threads, free_ports, full, run, scale, scratch, wait_for
 from test_mount import FUSE, KERNEL, mounted
 from test_mount_waits import MIB, paused, read
 
@@ -343,7 +345,7 @@ class Growing(Following):
         def poll():
             for file, got in pollers.items():
                 got += file.read()
-                self.assertTrue(data.startswith(got), f"wrong data at or before {len(got)}")
+                self.assertTrue(data.startswith(got), f"wrong data at or before {len(got)}, which ends with {got[-100:]}")
             return all(len(got) == len(data) for got in pollers.values())
 
         for i in range(1, len(lines)):
@@ -354,6 +356,22 @@ class Growing(Following):
         wait_for("the pollers have all lines", poll)
         for output in outputs:
             wait_for(f"{output} has all lines", lambda: read(output) == data)
+
+    @full("it needs thousands of reloads to meet the race")
+    def test_a_size_that_arrives_during_the_next_reload_leaves_no_zeros(self):
+        """Reads within the known size refill the last page, and only now and then does the reader ask for the size."""
+        self.begin()
+        top = self.mount("--follow")
+        self.publish("log", b"x")
+        self.expect(top, "log", b"x")
+        with open(f"{top}/log", "rb", buffering=0) as file, ThreadPoolExecutor(1) as pool:
+            writer = pool.submit(lambda: [self.publish("log", b"x" * size) for size in range(2, 2000)])
+            while not writer.done():
+                time.sleep(random.random() / 50)
+                os.pread(file.fileno(), 1, 0)
+                for _ in range(20):
+                    self.assertEqual(os.pread(file.fileno(), 4096, 0).count(0), 0)
+            writer.result()
 
     @unittest.skipIf(KERNEL < (6, 9), "needs Linux 6.9")
     def test_a_file_grows_after_the_node_has_reopened_its_store(self):

@@ -215,8 +215,10 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     connection->max_background = BACKGROUND_MAX;
     connection->congestion_threshold = CONGESTION_THRESHOLD;
     want(connection, FUSE_CAP_AUTO_INVAL_DATA, false); /* it drops a file's pages after each write */
-    /* Without this, the kernel drops the pages of a file whose size another node has changed. */
-    want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA, !mount->options.shared);
+    /* Without this, the kernel drops the pages of a file whose size another node has changed. With this, it keeps the
+     * last page, whose rest it has zeroed (fuse_change_attributes), and a file that grows again would show those zeros. */
+    want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA,
+         !mount->options.shared && mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
     want(connection, FUSE_CAP_CACHE_SYMLINKS, true);
     want(connection, FUSE_CAP_READDIRPLUS, !mount->options.shared);
     want(connection, FUSE_CAP_READDIRPLUS_AUTO, !mount->options.shared);

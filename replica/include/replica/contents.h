@@ -59,6 +59,7 @@ struct replica_contents_totals {
 struct replica_contents_part {
     uint64_t present; /* holes included */
     uint64_t claimed; /* its stored chunks and its reservation */
+    uint64_t buffered; /* chunks that are only in memory; they are claimed, but not present */
 };
 
 struct replica_evicted {
@@ -116,6 +117,7 @@ struct replica_contents_ops {
                    struct replica_sharing *ret_sharing); /* replica/sharing.h */
     const struct replica_unproven_ops *unproven; /* replica/contents_unproven.h; only a voter needs them */
     const struct replica_stream_ops *streams;    /* replica/span.h; may be NULL */
+    const struct replica_buffer_ops *buffer;     /* replica/contents_buffer.h; may be NULL */
     void (*destroy)(struct replica_contents *contents);
 };
 

@@ -146,7 +146,8 @@ uint64_t node_resources_memory(void)
     return bytes;
 }
 
-/* Each part gets about a sixteenth of the memory; a connection in each direction takes 2.5 MiB. The upper bounds serve 16
+/* The write-behind buffer gets a quarter of the memory, and each other part a sixteenth;
+ * a connection in each direction takes 2.5 MiB. The upper bounds serve 16
  * peers with 16 connections each, and are beyond what the data channel can use. The lower bounds keep one transfer at
  * full speed. */
 struct node_budget node_resources_budget(unsigned cpus, uint64_t memory)
@@ -154,5 +155,7 @@ struct node_budget node_resources_budget(unsigned cpus, uint64_t memory)
     const uint64_t share = memory / 16, for_cpus = node_resources_clamp(4 * (uint64_t)cpus, 64, 256);
     return (struct node_budget){.connections = node_resources_clamp(share / (2 * MIB), 16, for_cpus),
                                 .queued_bytes = node_resources_clamp(share, 16 * MIB, 256 * MIB),
+                                .buffer_bytes =
+                                    node_resources_clamp(memory / 4, 32 * MIB, 4096 * (uint64_t)MIB),
                                 .arriving_bytes = node_resources_clamp(share, 32 * MIB, 96 * MIB)};
 }

@@ -17,6 +17,7 @@ struct node_budget {
     size_t
         queued_bytes; /* Send queues, beyond which each peer gets only one piece at a time on the data channel. */
     size_t arriving_bytes; /* Pieces from the data channel that have not been written yet. */
+    uint64_t buffer_bytes; /* Verified chunks that wait for a slow disk (replica/contents_buffer.h). */
 };
 struct node_budget node_resources_budget(unsigned cpus, uint64_t memory);
 

@@ -1,0 +1,56 @@
+/* contents_buffer: the write-behind buffer of a store, which lets fetched chunks arrive faster than the disk takes them.
+ *
+ *   arrival ──the disk keeps up──▸ page cache ──paced writeback──▸ disk
+ *      └──────it does not────▸ buffer ──▴
+ *                                └──consumed, and memory is short──▸ dropped
+ *
+ * A buffered chunk is verified. It can be read, and replica_contents_has reports it. It is not stored: it has no record,
+ * its space is only reserved, and its content stays PARTIAL. Contents of one chunk are never buffered.
+ *
+ * Every function may be called from any thread. */
+#ifndef REPLICA_CONTENTS_BUFFER_H
+#define REPLICA_CONTENTS_BUFFER_H
+
+#include "replica/contents.h"
+
+/* Amounts are bytes. */
+struct replica_buffer_status {
+    bool is_bottleneck; /* Chunks have been waiting for the disk for half a second without a break. */
+    uint64_t limit, bytes;
+    uint64_t consumed, awaited; /* parts of `bytes`, which may overlap */
+    uint64_t disk_rate;         /* per second; it is a measurement only while is_bottleneck */
+    uint64_t written, dropped;  /* totals of what has left the buffer */
+    uint64_t behind_ms;         /* the total time for which the buffer was not empty */
+};
+
+/* What replica_contents_write does with the chunks of a content. */
+enum replica_write_mode {
+    REPLICA_WRITE_THROUGH, /* It waits for the disk. replica_contents_begin sets this mode. */
+    REPLICA_WRITE_AWAITED, /* It may buffer them. A caller waits until they are stored, so they go first. */
+    REPLICA_WRITE_BEHIND,  /* It may buffer them. */
+};
+
+struct replica_chunk_name {
+    struct replica_content_id content;
+    uint32_t index;
+};
+
+struct replica_buffer_ops {
+    struct replica_buffer_status (*status)(struct replica_contents *contents);
+    void (*set_mode)(struct replica_contents *contents, const struct replica_content_id *id,
+                     enum replica_write_mode mode);
+    /* Notes that chunks have reached their reader, so that they may be dropped. */
+    void (*consume)(struct replica_contents *contents, const struct replica_content_id *id,
+                    struct replica_range range);
+    /* Drops the chunk that was consumed longest ago and is not held, if more than `kept` bytes are consumed. */
+    bool (*drop)(struct replica_contents *contents, uint64_t kept, struct replica_chunk_name *ret_chunk);
+};
+
+/* Zeros for a store without a buffer. */
+static inline struct replica_buffer_status replica_contents_buffer_status(struct replica_contents *contents)
+{
+    return contents->ops->buffer == NULL ? (struct replica_buffer_status){0}
+                                         : contents->ops->buffer->status(contents);
+}
+
+#endif

@@ -15,6 +15,7 @@
 #include "gossip/bucket_order.h"
 #include "gossip/configuration.h"
 #include "gossip/member.h"
+#include "gossip/origin_record.h"
 #include "replica/proof.h"
 
 #define GOSSIP_CONTROL_MEMBERS_MAX   5    /* more only slow the log down */
@@ -68,6 +69,7 @@ struct gossip_volume {
     bool frees_history;  /* A full voter frees the oldest history before it refuses a commit. */
     uint32_t safeguards; /* GOSSIP_SAFEGUARD_* that are on */
     struct gossip_volume_bucket bucket;
+    struct gossip_origin origin;
 };
 
 /* A change of a volume's settings. A value counts only if its `has_` flag is set. */
@@ -80,6 +82,10 @@ struct gossip_settings {
     /* With an address, the volume gets that bucket, which enables GOSSIP_FEATURE_BUCKETS. REFUSED if it has another one, or
      * if another volume has this one. is_fenced fences the volume. */
     struct gossip_volume_bucket bucket;
+    /* CREATE: enables GOSSIP_FEATURE_ORIGINS. if_missing then accepts only a volume with the same URL and patterns, whatever its
+     * name. */
+    struct gossip_origin origin;
+    struct gossip_origin_change origin_change; /* SET */
 };
 
 /* Whether text, of n bytes, can name a volume: 1–64 of [A-Za-z0-9-_.], but neither "." nor "..", because

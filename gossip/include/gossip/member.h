@@ -45,6 +45,7 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_BUNDLES     (1u << 7) /* lean replicas, and images through the swarm */
 #define GOSSIP_FEATURE_SHARED_TAGS (1u << 8) /* replica/tag_store.h */
 #define GOSSIP_FEATURE_DISPOSAL    (1u << 9) /* Deleted volumes can expire early, and erase their objects. */
+#define GOSSIP_FEATURE_ORIGINS     (1u << 10) /* gossip/origin.h */
 /* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
 /* The oldest release that this one works with, and its features. No peer lacks them, so no sender checks for them. */
@@ -53,7 +54,7 @@ enum gossip_member_state {
     (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES | GOSSIP_FEATURE_BATCHES | GOSSIP_FEATURE_SLICES |    \
      GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_BUNDLES | GOSSIP_FEATURE_SHARED_TAGS)
 /* All features that this version supports. */
-#define GOSSIP_FEATURES (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_DISPOSAL)
+#define GOSSIP_FEATURES (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_DISPOSAL | GOSSIP_FEATURE_ORIGINS)
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */

@@ -229,6 +229,9 @@ int remora_verify(struct remora *remora, const struct remora_view *view, const c
 #define REMORA_E_PERM          (-25) /* not on this kind of volume */
 #define REMORA_E_CANCELLED     (-27) /* by the progress callback */
 #define REMORA_E_CONFLICT      (-29) /* a condition does not hold: nothing happened */
+#define REMORA_E_CHANGED       (-30) /* the object was changed or deleted at the volume's origin */
+#define REMORA_E_ORIGIN        (-31) /* the volume's origin cannot be read */
+#define REMORA_E_UNLISTED      (-32) /* the volume has no complete listing of its origin */
 
 #ifdef __cplusplus
 }

@@ -253,6 +253,9 @@ SAME(DELETED);
 SAME(PERM);
 SAME(CANCELLED);
 SAME(CONFLICT);
+SAME(CHANGED);
+SAME(ORIGIN);
+SAME(UNLISTED);
 #undef SAME
 
 static int code_of(const char *symbol)

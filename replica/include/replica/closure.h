@@ -31,6 +31,13 @@ struct replica_closure {
     struct replica_set missing; /* of content ids */
     bool touches_catalog,
         touches_others; /* An op that was read lies in the catalog (replica/catalog.h), or outside it. */
+    /* What the ops that were read contain (replica/origin.h). Origin contents are not a part of the closure. */
+    struct replica_closure_origin {
+        bool has_ids, has_marker;
+        bool has_forgery;    /* An origin id does not match its attribute, its path or the volume. */
+        bool has_other_data; /* Users would see an entry that no listing makes. */
+        bool touches_tree;   /* A target is not reserved. */
+    } origin;
     replica_closure_count_fn
         *count; /* The caller may set it. NULL: exactly the contents that are here count. */
     /* The scan does not go on until the caller clears this, or `paused_at` arrives. */

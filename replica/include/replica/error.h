@@ -35,7 +35,10 @@
     X(AGAIN, -26, "not finished; call again")                                                                \
     X(CANCELLED, -27, "cancelled")                                                                           \
     X(LIMIT, -28, "over a limit of the volume")                                                              \
-    X(CONFLICT, -29, "a condition of the commit does not hold; nothing was committed")
+    X(CONFLICT, -29, "a condition of the commit does not hold; nothing was committed")                       \
+    X(CHANGED, -30, "the object was changed or deleted at its origin")                                       \
+    X(ORIGIN, -31, "the origin cannot be read")                                                              \
+    X(UNLISTED, -32, "the volume has no complete listing of its origin")
 
 enum replica_error {
     REPLICA_OK = 0,

@@ -162,7 +162,7 @@ int replica_map_history_lost_by(const struct replica_map *map, const struct repl
 
 /* The contents that targets' newest versions name, target by target, from *position on (empty: from the
  * first), for at most max targets. visit's first non-zero result ends it there and is returned: that target
- * comes again. AGAIN until 0. */
+ * comes again. Origin contents are skipped. AGAIN until 0. */
 typedef int (*replica_map_walk_fn)(void *context, const struct replica_content_id *content);
 int replica_map_walk(const struct replica_map *map, struct replica_buffer *position, size_t max,
                      size_t *reads, replica_map_walk_fn visit, void *context);

@@ -424,6 +424,17 @@
     X(ADMIT_WITHOUT_PROOF, "a scoped writer references only data that it has or may read")                   \
     X(REVOCATIONS_FROM_MINORITY, "a fetch of revocations needs the lists of a majority")                     \
     X(BELIEVE_ANY_VOTER, "what voters say counts only with a credential to vote")
+#define REPLICA_MUTANT_TABLE_ORIGIN(X)                                                                       \
+    X(ORIGIN_ID_WITHOUT_VERSION, "an origin id depends on the object's version")                             \
+    X(ORIGIN_ID_WITHOUT_VOLUME, "an origin id depends on its volume")                                        \
+    X(ORIGIN_ID_UNCHECKED, "voters recompute the origin ids of a proposal")                                  \
+    X(ORIGIN_ID_IN_ANY_VOLUME, "an ordinary volume refuses origin ids")                                      \
+    X(ORIGIN_LISTED_BY_ANYONE, "only voters commit listings")                                                \
+    X(ORIGIN_TAG_OF_UNLISTED, "a tag references only objects that were listed")                              \
+    X(ORIGIN_LISTINGS_INTERLEAVE, "a listing is conditional on the one before it")                           \
+    X(ORIGIN_SHOW_INCOMPLETE, "views show only complete listings")                                           \
+    X(ORIGIN_SET_BY_ANYONE, "only operators add origins and trust")                                          \
+    X(ORIGIN_TRUST_ANY_READER, "a scoped cache supplies origin data only if it is trusted")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \
     REPLICA_MUTANT_TABLE_QUORUM(X)                                                                           \
@@ -440,6 +451,7 @@
     REPLICA_MUTANT_TABLE_PURGE(X)                                                                            \
     REPLICA_MUTANT_TABLE_EARLY(X)                                                                            \
     REPLICA_MUTANT_TABLE_PARTIAL(X)                                                                          \
+    REPLICA_MUTANT_TABLE_ORIGIN(X)                                                                           \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

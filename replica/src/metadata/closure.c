@@ -12,6 +12,7 @@
 
 #include "replica/catalog.h"
 #include "replica/error.h"
+#include "replica/origin.h"
 #include "replica/purge.h"
 #include "replica/tag_store.h"
 
@@ -223,13 +224,35 @@ static int visit_others(struct replica_closure *closure, struct replica_contents
 
 /* Scanning */
 
+static void note_origin(struct replica_closure *closure, const struct replica_op *op)
+{
+    const struct replica_entry *entry = &op->entry;
+    struct replica_closure_origin *seen = &closure->origin;
+    struct replica_origin_object object;
+    struct replica_path path = {"", 0};
+    char text[REPLICA_PATH_MAX + 1];
+    const bool is_shown =
+        op->target == REPLICA_TARGET_OBJECT || replica_tag_store_shown_path(op->path, text, &path);
+    if (replica_origin_is_entry(entry)) {
+        seen->has_ids = true;
+        seen->has_forgery |= !is_shown || !replica_origin_object_of(&closure->delta.volume, entry, &object) ||
+                             replica_bytes_compare(path.text, path.size, object.key, strlen(object.key)) != 0;
+    } else if (is_shown && !op->tombstone && entry->kind != REPLICA_KIND_DIRECTORY &&
+               !replica_tag_store_is_whiteout(entry)) {
+        seen->has_other_data |= entry->kind != REPLICA_KIND_FILE || entry->size > 0;
+    }
+}
+
 static void note_target(struct replica_closure *closure, const struct replica_op *op)
 {
     const bool is_reserved =
                    replica_tag_is_target(&(struct replica_target_name){op->target, op->path, op->object}),
                is_catalog =
                    is_reserved && op->target == REPLICA_TARGET_PATH && replica_catalog_has_path(op->path);
-    closure->touches_tags = closure->touches_tags || is_reserved;
+    const bool is_marker = is_reserved && replica_origin_is_marker(op->path);
+    closure->origin.has_marker |= is_marker;
+    closure->origin.touches_tree |= !is_reserved;
+    closure->touches_tags = closure->touches_tags || (is_reserved && !is_marker);
     closure->touches_purges = closure->touches_purges || (is_reserved && replica_purge_has_path(op->path));
     closure->touches_catalog = closure->touches_catalog || is_catalog;
     closure->touches_others = closure->touches_others || !is_catalog;
@@ -247,7 +270,8 @@ static int read_ops(struct replica_closure *closure, struct replica_contents *co
         struct replica_op op;
         int rv = replica_op_read(&reader, &op);
         const bool has_content = rv == 0 && !op.tombstone && op.entry.kind == REPLICA_KIND_FILE &&
-                                 op.entry.blob.kind == REPLICA_BLOB_CONTENT;
+                                 op.entry.blob.kind == REPLICA_BLOB_CONTENT &&
+                                 !replica_origin_is_entry(&op.entry);
         if (rv == 0 && closure->ops_n > 0 && replica_op_compare(&closure->last, &op) >= 0)
             /* Targets must rise: then none comes twice, which applying relies on. */
             rv = REPLICA_E_MALFORMED;
@@ -260,6 +284,7 @@ static int read_ops(struct replica_closure *closure, struct replica_contents *co
         if (rv != 0)
             return rv;
         note_target(closure, &op);
+        note_origin(closure, &op);
         closure->last = op;
         closure->ops_n++;
         closure->offset = reader.offset;

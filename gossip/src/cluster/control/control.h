@@ -45,7 +45,7 @@
 #define CONTROL_UNCOMMITTED_MAX 1024         /* entries; a proposal beyond waits at its proposer */
 #define CONTROL_PIECE_MAX       (128 * 1024) /* bytes of entries, volumes or snapshot in one message */
 #define CONTROL_ENTRIES_MAX     1024         /* in one message */
-#define CONTROL_SNAPSHOT_MAX    (8u << 20) /* 4096 volumes of 1,700 bytes and 1024 outcomes of 70, and more */
+#define CONTROL_SNAPSHOT_MAX    (16u << 20) /* 4096 volumes of 3,500 bytes and 1024 outcomes of 70, and more */
 #define CONTROL_MARKS_MAX       64         /* unsynced batches with entries; beyond, the newest two merge */
 #define CONTROL_FRESH_MAX       16         /* nodes remembered that wait for the same beginning */
 #define CONTROL_INIT_ASKED_MAX  64         /* nodes whose consent an init asks for, as many as --join names */

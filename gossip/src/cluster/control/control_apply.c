@@ -1,6 +1,7 @@
 /* The state machine: what an entry does to the registry. Depends on nothing but the registry and the entry,
  * so that every member comes to the same outcome. */
 #include "cluster/control/control.h"
+#include "cluster/control/control_origin.h"
 #include "gossip/bucket_address.h"
 #include "replica/mutant.h"
 
@@ -57,6 +58,7 @@ static struct effect create(struct gossip_control *control, uint64_t index,
     const struct gossip_volume *existing = control_registry_find_name(&control->registry, proposal->name);
     const struct gossip_volume *owner =
         gossip_bucket_address_owner(control, proposal->settings.bucket.address);
+    const struct gossip_volume *mirror = control_origin_find(&control->registry, &proposal->settings.origin);
     struct gossip_volume volume = {.version = proposal->version == 0 ? 2 : proposal->version,
                                    .id = proposal->volume,
                                    .created_ms = proposal->time_ms,
@@ -64,9 +66,12 @@ static struct effect create(struct gossip_control *control, uint64_t index,
                                    .voters_wanted = proposal->voters_wanted,
                                    .index = index,
                                    .history_ms = GOSSIP_HISTORY_DEFAULT,
+                                   .origin = proposal->settings.origin,
                                    .frees_history = control_record_frees_history(&proposal->volume),
                                    .configuration = {.epoch = 1, .phase = GOSSIP_PHASE_FINAL, .minting = 1}};
-    if (existing != NULL && !proposal->if_missing)
+    if (mirror != NULL)
+        return (struct effect){proposal->if_missing ? 0 : REPLICA_E_EXISTS, mirror->id};
+    if (existing != NULL && (!proposal->if_missing || volume.origin.kind != GOSSIP_ORIGIN_NONE))
         return (struct effect){REPLICA_E_EXISTS, existing->id};
     if (existing != NULL && proposal->version != 0 && existing->version != proposal->version)
         return (struct effect){REPLICA_E_REFUSED, existing->id};
@@ -139,7 +144,8 @@ static struct effect undelete_volume(struct gossip_control *control, uint64_t in
         return (struct effect){REPLICA_E_EXISTS, taken->id};
     if (existing->bucket.erasure == GOSSIP_ERASURE_RUNNING && !REPLICA_MUTANT(UNDELETE_WHILE_ERASING))
         return (struct effect){.code = REPLICA_E_NOTFOUND};
-    owner = gossip_bucket_address_owner(control, existing->bucket.address);
+    owner = gossip_origin_is(existing) ? control_origin_find(&control->registry, &existing->origin)
+                                       : gossip_bucket_address_owner(control, existing->bucket.address);
     if (owner != NULL && !existing->bucket.is_fenced)
         return (struct effect){REPLICA_E_REFUSED, owner->id};
     volume = *existing;
@@ -198,6 +204,8 @@ static struct effect set_volume(struct gossip_control *control, uint64_t index,
     if (obstacle != NULL)
         return (struct effect){REPLICA_E_REFUSED, obstacle->id};
     volume = *existing;
+    if (!control_origin_set(proposal, &volume))
+        return (struct effect){REPLICA_E_REFUSED, existing->id};
     apply_settings(proposal, &volume);
     volume.index = index;
     write_change(control, &volume, update);

@@ -1,4 +1,5 @@
 /* Records of the registry and of its log: on disk, in snapshots and in messages alike. */
+#include "cluster/control/control_origin.h"
 #include "cluster/control/control_registry.h"
 #include "gossip/bucket_address.h"
 
@@ -88,6 +89,8 @@ uint32_t control_record_features_needed(const struct control_proposal *proposal)
         needed |= GOSSIP_FEATURE_BUCKETS;
     if ((settings->safeguards_on | settings->safeguards_off) != 0 || is_encrypted(&settings->bucket))
         needed |= GOSSIP_FEATURE_SAFEGUARDS;
+    if (control_origin_is_named(settings))
+        needed |= GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_VERSIONS;
     if ((needed & GOSSIP_VOLUME_FEATURES) != 0 || settings->has_history ||
         (proposal->kind == CONTROL_SET && settings->has_frees_history))
         needed |= GOSSIP_FEATURE_VERSIONS;
@@ -201,6 +204,8 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
         replica_codec_uint(c, &volume->safeguards, UINT32_MAX);
     if ((volume->features & GOSSIP_FEATURE_DISPOSAL) != 0 && replica_codec_has_more(c, true))
         replica_codec_uint(c, &volume->bucket.erasure, GOSSIP_ERASURE_RUNNING);
+    if (gossip_origin_is(volume) && replica_codec_has_more(c, true))
+        control_origin_code(c, &volume->origin);
     replica_codec_require(c, volume->deleted || volume->bucket.erasure == GOSSIP_ERASURE_NONE);
     replica_codec_end(c);
     replica_codec_require(c, !replica_id_is_zero(&volume->id) && volume->name[0] != '\0' &&
@@ -217,7 +222,7 @@ static bool settings_allowed(const struct control_proposal *proposal)
     if (proposal->kind != CONTROL_CREATE && proposal->kind != CONTROL_SET)
         return proposal->features == 0 ||
                (proposal->kind == CONTROL_CHANGE && proposal->features == GOSSIP_FEATURE_LIFETIMES);
-    return control_record_settings_valid(&proposal->settings) &&
+    return control_record_settings_valid(&proposal->settings) && control_origin_is_valid(proposal) &&
            (control_record_features_needed(proposal) & ~proposal->features) == 0;
 }
 
@@ -269,6 +274,10 @@ static void code_proposal_settings(struct replica_codec *c, struct control_propo
     if ((proposal->features & GOSSIP_FEATURE_SAFEGUARDS) != 0 && record_has_fields(c, 2, true)) {
         replica_codec_uint(c, &proposal->settings.safeguards_on, UINT32_MAX);
         replica_codec_uint(c, &proposal->settings.safeguards_off, UINT32_MAX);
+    }
+    if ((proposal->features & GOSSIP_FEATURE_ORIGINS) != 0 && record_has_fields(c, 2, true)) {
+        control_origin_code(c, &proposal->settings.origin);
+        control_origin_code_change(c, &proposal->settings.origin_change);
     }
 }
 

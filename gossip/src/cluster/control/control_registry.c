@@ -227,6 +227,8 @@ static void code_counters(struct replica_codec *c, struct control_registry *regi
     replica_codec_end_exact(c);
 }
 
+#define FEATURES_WITH_FIELDS (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_ORIGINS)
+
 /* This has a key of its own, because older versions refuse a longer state. */
 struct completeness {
     uint32_t features;
@@ -257,7 +259,7 @@ void control_registry_erase_volume(const struct replica_id *id, struct gossip_up
 
 void control_registry_write_state(const struct control_registry *registry, struct gossip_update *update)
 {
-    const struct completeness complete = {GOSSIP_VOLUME_FEATURES, registry->complete};
+    const struct completeness complete = {FEATURES_WITH_FIELDS, registry->complete};
     RECORD_PUT(update, "Vs", 2, code_counters, registry);
     RECORD_PUT(update, "Vc", 2, code_completeness, &complete);
 }
@@ -276,7 +278,7 @@ static int load_complete(struct control_registry *registry, struct replica_kv *l
     struct completeness complete;
     const int rv = replica_kv_get(log, "Vc", 2, &value);
     if (rv == 0 && REPLICA_DECODE(value.data, value.size, code_completeness, &complete) == 0 &&
-        complete.index <= registry->index && (GOSSIP_VOLUME_FEATURES & ~complete.features) == 0)
+        complete.index <= registry->index && (FEATURES_WITH_FIELDS & ~complete.features) == 0)
         registry->complete = complete.index;
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

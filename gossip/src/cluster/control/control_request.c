@@ -7,6 +7,7 @@
  * out of time is UNAVAILABLE; afterwards it is INDETERMINATE. It is repeated until its outcome is known: its
  * id makes that safe. The caller is answered once this node's registry has the entry that decided. */
 #include "cluster/control/control.h"
+#include "cluster/control/control_origin.h"
 #include "gossip/answer.h"
 #include "replica/array.h"
 
@@ -90,7 +91,8 @@ static int add_settings(const struct gossip_control *control, const struct gossi
     proposal->settings = request->settings;
     proposal->features = request->features;
     proposal->features |= control_record_features_needed(proposal);
-    if (!control_record_settings_valid(&request->settings) || (is_set && proposal->features == 0))
+    if (!control_record_settings_valid(&request->settings) || !control_origin_is_valid(proposal) ||
+        (is_set && proposal->features == 0))
         return REPLICA_E_INVALID;
     if (is_set && volume == NULL)
         return REPLICA_E_NOTFOUND;
@@ -367,8 +369,10 @@ static void answer_request(struct gossip_control *control, const struct control_
     assert(pending->decided);
     if (!has_caller(pending->proposal.kind, pending->token))
         return;
-    if (pending->code == REPLICA_E_REFUSED && volume != NULL &&
-        control_bucket_explain(&pending->proposal, volume, reason)) {
+    if (pending->code != 0 && volume != NULL &&
+        (control_origin_explain(&pending->proposal, volume, reason, sizeof reason) ||
+         (pending->code == REPLICA_E_REFUSED &&
+          control_bucket_explain(&pending->proposal, volume, reason)))) {
         control_request_reason(update, pending->token, pending->code, reason);
         return;
     }
@@ -524,7 +528,7 @@ static bool may_propose(const struct gossip_principal *from, const struct contro
         return false;
     return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
            control_bucket_may_propose(from, &proposal->settings.bucket) &&
-           may_set_safeguards(from, proposal) &&
+           may_set_safeguards(from, proposal) && control_origin_may_propose(from, proposal) &&
            (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
 }
 

@@ -125,6 +125,7 @@ struct reload {
     bool moved;        /* the snapshot has begun to move from `before` */
     bool root_moved;   /* The tag of the view has moved, so any path may have changed. */
     bool awaits_purge; /* quorum_purge_delays_reload */
+    bool awaits_listing; /* quorum_listing.h */
     uint64_t before;
     struct replica_buffer
         own; /* ids of the view's own commits that the new snapshot has: no news to its caller */

@@ -1,7 +1,11 @@
 #include "volume/quorum/quorum_limits.h"
 
+#include "gossip/origin.h"
+
 struct replica_limits quorum_limits_of(const struct gossip_volume *volume)
 {
+    if (gossip_origin_is(volume)) /* The size of a listing is limited instead. */
+        return (struct replica_limits){0};
     return volume->version == 1 ? (struct replica_limits){.inodes_max = GOSSIP_VERSION1_INODES_MAX}
                                 : (struct replica_limits){.children_max = GOSSIP_VERSION2_CHILDREN_MAX};
 }

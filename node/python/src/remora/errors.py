@@ -55,6 +55,7 @@ _ERRNOS = {
     "IO": errno.EIO,
     "CORRUPT": errno.EIO,
     "ABSENT": errno.EIO,
+    "ORIGIN": errno.EIO,
 }
 _CLASSES = {
     "UNAVAILABLE": (Unavailable, errno.EHOSTUNREACH),
@@ -64,6 +65,8 @@ _CLASSES = {
     "REFUSED": (Conflict, errno.EBUSY),
     "INVALID": (Invalid, errno.EINVAL),
     "STALE": (Error, errno.ESTALE),
+    "CHANGED": (Error, errno.ESTALE),
+    "UNLISTED": (Unavailable, errno.EHOSTUNREACH),
     "EXPIRED": (Error, errno.ESTALE),
     "DELETED": (Error, errno.ESTALE),
 }

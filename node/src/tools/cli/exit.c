@@ -14,6 +14,7 @@ int cli_exit_of(int error)
     case REPLICA_E_PERM:
         return CLI_REFUSED;
     case REPLICA_E_UNAVAILABLE:
+    case REPLICA_E_UNLISTED:
         return CLI_UNAVAILABLE;
     case REPLICA_E_INDETERMINATE:
         return CLI_INDETERMINATE;

@@ -2,6 +2,7 @@
 #include "metadata/map/map.h"
 
 #include "replica/error.h"
+#include "replica/origin.h"
 
 #include <assert.h>
 #include <string.h>
@@ -24,7 +25,8 @@ static int visit_target(const struct replica_map *map, const uint8_t *target, si
     replica_version_init(&version);
     rv = map_version_decode(value, n, &version);
     if (rv == 0 && version.entry.kind == REPLICA_KIND_FILE &&
-        version.entry.blob.kind == REPLICA_BLOB_CONTENT && version.entry.blob.content.length > 0) {
+        version.entry.blob.kind == REPLICA_BLOB_CONTENT && version.entry.blob.content.length > 0 &&
+        !replica_origin_is_entry(&version.entry)) {
         rv = version.tombstone ? is_linked(map, target, target_n, &shown) : 0;
         if (rv == 0 && shown)
             rv = visit(context, &version.entry.blob.content);

@@ -1,6 +1,7 @@
 #include "volume/quorum/admission/quorum_admission.h"
 
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "volume/quorum/admission/quorum_possession.h"
 
 #include <assert.h>
@@ -58,9 +59,10 @@ static size_t find_challenge(const struct admission *admission, const struct rep
 
 static void close_challenge(const struct gossip_quorum *quorum, struct admission *admission, size_t at)
 {
-    if (admission->stores_pieces && data_in_top_piece(&admission->open[at]) > 0)
+    const bool was_begun = !replica_origin_is(&admission->open[at]);
+    if (was_begun && admission->stores_pieces && data_in_top_piece(&admission->open[at]) > 0)
         replica_contents_end(quorum->table->contents, &admission->open[at]);
-    if (admission->open[at].length > REPLICA_CHUNK_SIZE)
+    if (was_begun && admission->open[at].length > REPLICA_CHUNK_SIZE)
         replica_contents_unproven_end(quorum->table->contents, &admission->open[at]);
     if (replica_content_id_equal(&admission->possession.content, &admission->open[at]))
         admission->possession = (struct possession){.page = 0};
@@ -114,7 +116,8 @@ static void send_challenges(const struct gossip_quorum *quorum, const struct adm
     if (is_copy && admission->stalled_ticks < 2)
         return;
     for (size_t i = first; i < admission->open_n; i++) {
-        if (admission->has_top_piece[i])
+        /* No bytes prove an origin id. Its challenge stays open until this voter has applied a listing with it. */
+        if (admission->has_top_piece[i] || replica_origin_is(&admission->open[i]))
             continue;
         asked[n++] = admission->open[i];
         if (admission->open[i].length > REPLICA_PAGE_SIZE)
@@ -159,7 +162,9 @@ static int is_entitled(const struct gossip_quorum *quorum, const struct admissio
     int rv;
     *ret_is = true;
     update->reads += 2;
-    if (REPLICA_MUTANT(ADMIT_WITHOUT_PROOF) || carries_content(&admission->proposal, content) ||
+    if (REPLICA_MUTANT(ADMIT_WITHOUT_PROOF) ||
+        (REPLICA_MUTANT(ORIGIN_TAG_OF_UNLISTED) && replica_origin_is(content)) ||
+        carries_content(&admission->proposal, content) ||
         quorum_offer_refers(quorum, &admission->proposal.volume, content))
         return 0;
     rv = replica_map_reference_volumes(quorum->table->map, content, is_readable_volume, &reading);
@@ -473,7 +478,7 @@ static bool take_proof(const struct gossip_quorum *quorum, struct admission *adm
                        const struct gossip_swarm_event *event, struct gossip_update *update)
 {
     const size_t at = find_challenge(admission, &event->content);
-    if (at == admission->open_n ||
+    if (at == admission->open_n || replica_origin_is(&event->content) ||
         !(admission->has_top_piece[at] ? quorum_possession_on_piece(&admission->possession, event)
                                        : quorum_challenge_is_met(event)))
         return false;

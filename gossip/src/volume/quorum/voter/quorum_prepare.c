@@ -8,9 +8,11 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "volume/quorum/admission/quorum_admission.h"
 #include "volume/quorum/quorum_limits.h"
 #include "volume/quorum/quorum_purge.h"
+#include "volume/quorum/voter/quorum_origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -333,6 +335,8 @@ static int refusal(const struct gossip_volume *volume, const struct replica_delt
         return REPLICA_E_REFUSED;
     if (delta->ops == NULL && delta->ops_content.length > REPLICA_OPS_SIZE_MAX)
         return REPLICA_E_TOOBIG;
+    if (delta->ops == NULL && replica_origin_is(&delta->ops_content))
+        return REPLICA_E_MALFORMED;
     return delta->conditions_size > REPLICA_CONDITIONS_SIZE_MAX
                ? REPLICA_E_TOOBIG
                : replica_condition_each(delta->conditions, delta->conditions_size, NULL, NULL);
@@ -403,6 +407,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin, update);
     if (rv == 0 && touches_forbidden(prepare))
         rv = REPLICA_E_READONLY;
+    if (rv == 0)
+        rv = quorum_origin_check(volume, &prepare->closure, prepare->may_purge);
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
     if (rv == 0 && replica_closure_is_filled(&prepare->closure) && !prepare->has_stamp &&

@@ -5,6 +5,7 @@
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "replica/rewind.h"
 #include "replica/view_shared.h"
 
@@ -135,7 +136,8 @@ static int carry(void *context, const struct replica_op *op)
         if (replica_content_id_equal(&c->delta->carried[i].id, id))
             return 0;
     bytes = &c->bytes[c->delta->carried_n];
-    if (id->length == 0 || replica_contents_read_piece(c->quorum->table->contents, id, piece, bytes) != 0)
+    if (id->length == 0 || replica_origin_is(id) ||
+        replica_contents_read_piece(c->quorum->table->contents, id, piece, bytes) != 0)
         return 0;
     c->delta->carried[c->delta->carried_n].id = *id;
     c->delta->carried[c->delta->carried_n++].data = bytes->data;

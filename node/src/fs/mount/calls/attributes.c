@@ -55,6 +55,7 @@ int mount_attributes_errno(int code)
     case REPLICA_E_BUSY:
         return EBUSY;
     case REPLICA_E_STALE:
+    case REPLICA_E_CHANGED:
     case REPLICA_E_DELETED:
         return ESTALE;
     case REPLICA_E_UNAVAILABLE:

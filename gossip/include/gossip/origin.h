@@ -1,0 +1,33 @@
+/* Origin volumes in the registry: which volume a URL names, and which nodes may supply its data
+ * (docs/internals/protocol-origins.md). */
+#ifndef GOSSIP_ORIGIN_H
+#define GOSSIP_ORIGIN_H
+
+#include "gossip/control.h"
+
+/* volume may be NULL. Its record is empty if the volume is masked, and after an upgrade until the registry is copied again. */
+static inline bool gossip_origin_is(const struct gossip_volume *volume)
+{
+    return volume != NULL && (volume->features & GOSSIP_FEATURE_ORIGINS) != 0;
+}
+
+/* The kind that a text's scheme names, or NONE. */
+enum gossip_origin_kind gossip_origin_kind_of(const char *url);
+/* Whether the kind agrees with the URL, no component of the URL is empty, "." or "..", no text has a control character, and an
+ * anonymous origin has no profile. */
+bool gossip_origin_is_valid(const struct gossip_origin *origin);
+
+/* The live volume whose origin is the longest prefix of url, in whole components. Among equals, a volume without patterns comes
+ * first, and then the oldest. It is borrowed until the next step; NULL: there is none. *ret_path is the rest of url, without
+ * its leading slash. */
+const struct gossip_volume *gossip_origin_resolve(const struct gossip_control *control, const char *url,
+                                                  const char **ret_path);
+
+/* Whether chunks of the volume's origin contents, which cannot be verified, are accepted from that node. */
+bool gossip_origin_trusts(const struct gossip_volume *volume, const struct gossip_principal *supplier);
+
+/* For a node that gossip_bucket_address_may_choose refuses. */
+#define GOSSIP_ORIGIN_DENIED                                                                                 \
+    "this node's credential may not add or change an origin; use a node that has the cluster key"
+
+#endif

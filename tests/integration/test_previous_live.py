@@ -1,0 +1,119 @@
+"""A cluster of the previous release is upgraded node by node, while programs write, lock and load models in its mounts. None sees an error."""
+import collections
+import fcntl
+import functools
+import itertools
+import os
+import random
+import subprocess
+import sys
+import threading
+import unittest
+
+import bucket_cluster
+import remora
+import restart_workloads
+from shared_mounts import read, write
+from test_conditional import needs_fuse
+from test_mount import mounted
+from test_previous import PREVIOUS, restart
+
+WORKLOADS = "random_io", "sqlite", "names", "commits"
+
+
+@functools.cache
+def weights(version):
+    """The file is large enough for passthrough."""
+    return random.Random(version).randbytes(17 << 20)
+
+
+class Machine:
+    """A cache with a private, a shared and a following mount."""
+
+    def __init__(self, test, node):
+        self.node, self.rounds = node, collections.Counter()
+        self.private = test.enterContext(mounted(node, node.name, name=f"{node.name}-private"))
+        self.shared = test.enterContext(mounted(node, "jobs", "--shared", name=f"{node.name}-shared"))
+        self.model = test.enterContext(mounted(node, "models@production", "--follow=warm", name=f"{node.name}-model"))
+        self.may_lock = threading.Lock()  # Any restart of 0.3 loses the locks of that node's shared mounts.
+        self.programs = [self.start_program(test, name) for name in WORKLOADS]
+
+    def start_program(self, test, name):
+        program = test.enterContext(subprocess.Popen([sys.executable, restart_workloads.__file__, name, self.private],
+                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        test.addCleanup(program.kill)
+        test.assertEqual(program.stdout.readline(), b"ready\n", name)
+        return program
+
+    def count(self, stop):
+        while not stop.wait(0.05):
+            with self.may_lock, open(f"{self.shared}/counter", "r+b", buffering=0) as counter:
+                fcntl.flock(counter, fcntl.LOCK_EX)
+                os.pwrite(counter.fileno(), b"%10d" % (int(counter.read()) + 1), 0)
+            self.rounds["count"] += 1
+
+    def load(self, stop):
+        """Uses child processes, because this process must not have a file open in the mount when it starts the node."""
+        while not stop.wait(0.2):
+            output = subprocess.check_output(["sh", "-ec", 'cd -P "$0/@current"; cat version weights', self.model])
+            assert output[1:] == weights(output[0]), f"{self.node.name} mixed two releases"
+            self.rounds["load", output[0]] += 1
+
+
+@needs_fuse
+@unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
+class LiveUpgrade(unittest.TestCase):
+    def setUp(self):
+        self.cluster, self.versions = bucket_cluster.BucketCluster(), itertools.count()
+        self.voters = list(self.cluster.nodes)
+        self.caches = [self.cluster.add(name, "--keep-mounts") for name in ("a", "b")]
+        for node in self.cluster.nodes:
+            node.program = PREVIOUS
+        self.enterContext(self.cluster)
+        for volume in "a", "b", "jobs", "models":
+            self.cluster.create(volume)
+        self.deploy()
+        self.machines = [Machine(self, node) for node in self.caches]
+        write(f"{self.machines[0].shared}/counter", b"0")
+
+    def deploy(self):
+        version = next(self.versions)
+        node = self.caches[version % 2]
+        node.cli("put", "-f", "models", "-", "/weights", input=weights(version))
+        node.cli("put", "-f", "models", "-", "/version", input=bytes([version]))
+        node.cli("tag", "models", "production", "--force", "--wait")
+        return version
+
+    def wait_for_progress(self, threads):
+        version = self.deploy()
+        for machine in self.machines:
+            rounds, counted = machine.rounds, machine.rounds["count"]
+            remora.wait_for("the programs continue", lambda: threads.problems or rounds["count"] > counted and rounds["load", version])
+        self.assertEqual(threads.problems, [])
+
+    def upgrade(self, node):
+        if node in self.voters:
+            restart(node, remora.REMORA)
+            node.cli("wait", "--redundant")
+        else:
+            with self.machines[self.caches.index(node)].may_lock:
+                restart(node, remora.REMORA)
+
+    def test_one_cache_is_upgraded_before_the_voters_and_one_after_them(self):
+        with remora.Threads(*(work for machine in self.machines for work in (machine.count, machine.load))) as threads:
+            self.wait_for_progress(threads)
+            for node in self.caches[0], *self.voters, self.caches[1]:
+                self.upgrade(node)
+                self.wait_for_progress(threads)
+        for machine in self.machines:
+            for program in machine.programs:
+                program.communicate(timeout=remora.READY_S)
+                self.assertEqual(program.returncode, 0, f"{program.args}\n{machine.node.tail()}")
+            machine.node.cli("commit", machine.private)
+            for name in "named", "log":
+                self.assertTrue(self.voters[0].cli("cat", machine.node.name, name).stdout == read(f"{machine.private}/{name}.expected"), name)
+        self.assertEqual(int(self.voters[0].cli("cat", "jobs", "/counter").stdout), sum(machine.rounds["count"] for machine in self.machines))
+
+
+if __name__ == "__main__":
+    unittest.main()

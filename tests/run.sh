@@ -2,13 +2,15 @@
 # Installs what the tests need, and runs them. docs/CONTRIBUTING.md describes the parts and the variables.
 #
 #   sh tests/run.sh [PART …]        the short run, which stops at the first failure. By default, the part `quick`
+#   sh tests/run.sh gate [PART …]   what a release must pass beyond the short run, with fresh seeds. By default, all its parts
 #   sh tests/run.sh full [PART …]   the long run, with full sizes. By default, all parts that have not passed on this commit
-#   sh tests/run.sh status          the commit on which each part of the long run last passed
+#   sh tests/run.sh status          the commit on which the gate and each part of the long run last passed
 set -eu
 cd "$(dirname "$0")/.."
 
 ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
 ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles headers systems portable ecosystem"
+GATE_PARTS="seeds mutants differential older jobs systems portable kernel"
 QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
     python3-pyte python3-pytest"
 OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pandas python3-yaml
@@ -70,6 +72,18 @@ run_part() {
         [ $full = yes ] || export REMORA_SEEDS_CI=1
         if [ $full = yes ]; then check release -LE 'integration|feature'; else check release; fi
         ;;
+    seeds)
+        export REMORA_SEEDS_CI=1
+        check release -R '^sim.seeds$'
+        ;;
+    mutants)
+        build release
+        ctest --test-dir build/release --output-on-failure --no-tests=error -R '^sim.mutants$'
+        ;;
+    differential)
+        export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15
+        check release -R '^integration.(python|test_.*_(differential|random))$'
+        ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
     commits | hostile) check release -R "^integration.test_$1\$" ;;
@@ -94,6 +108,10 @@ run_part() {
         cmake --build --preset arm64
         ctest --test-dir build/arm64 --output-on-failure -j "$jobs" -R '^unit.test_(difference|merkle|map|node_store|pack)$|^sim.seeds$'
         ;;
+    kernel)
+        build release
+        sh tests/kernel.sh build/release tests/integration/test_mount.py tests/integration/test_mount_writing.py
+        ;;
     kernel-?)
         build release
         printf '%s\n' tests/integration/test_mount*.py tests/integration/test_run.py tests/integration/test_encryption.py:DmCrypt |
@@ -104,6 +122,7 @@ run_part() {
         export REMORA_PREVIOUS
         build_ahead asan short
         files=test_previous
+        [ $gate = no ] || files=$(grep -lw PREVIOUS tests/integration/test_*.py | xargs basename -s .py | paste -sd '|')
         if [ $full = yes ]; then
             REMORA_OLDER=${REMORA_OLDER:-$(sh tests/older.sh d3faa193)}
             export REMORA_OLDER
@@ -138,9 +157,9 @@ run_part() {
         tar -x -f "$REMORA_PORTABLE"/*.tar.gz -C "$REMORA_PORTABLE" --strip-components=1
         REMORA=$REMORA_PORTABLE/bin/remora REMORA_PREVIOUS=$PWD/build/release/node/remora /usr/bin/python3 tests/bench/bench.py cpu-transfer
         ;;
-    ecosystem)
+    jobs | ecosystem)
         build release
-        sh tests/ecosystem/run.sh build/release
+        sh tests/ecosystem/run.sh build/release "$1"
         ;;
     esac
     # Every build must simulate the same seeds identically.
@@ -156,30 +175,47 @@ has_passed() {
     [ -n "$commit" ] && grep -qs "^$commit " "$records/$1"
 }
 
+# record NAME SECONDS: notes a pass, unless the tree has changed meanwhile.
+record() {
+    [ -n "$commit" ] && [ "$commit" = "$(current_commit)" ] || return 0
+    mkdir -p "$records"
+    echo "$commit on $(date -u +%F), in $2 s" >"$records/$1"
+}
+
 commit=$(current_commit)
+started=$(date +%s)
 full=no
+gate=no
 seed=1000
 case ${1:-} in
 status)
-    for part in $ALL_PARTS; do
+    for part in gate $ALL_PARTS; do
         printf '%-14s %-7s %s\n' "$part" "$(has_passed "$part" && echo passed || echo due)" "$(cat "$records/$part" 2>/dev/null)"
     done
     exit 0
     ;;
+gate)
+    shift
+    gate=yes
+    seed=${started}000
+    parts=${*:-$GATE_PARTS}
+    ;;
 full)
     shift
     full=yes
-    seed=$(date +%s)000
+    seed=${started}000
     parts=${*:-$(for part in $ALL_PARTS; do has_passed "$part" || echo "$part"; done)}
-    [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
     ;;
 *) parts=${*:-quick} ;;
 esac
+[ $gate$full = nono ] || [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
+known="quick $ALL_PARTS"
+[ $gate = no ] || known=$GATE_PARTS
 for part in $parts; do
-    case " quick $ALL_PARTS " in
+    case " $known " in
     *" $part "*) ;;
     *)
-        echo "$0: there is no part \"$part\"; choose from: quick $ALL_PARTS" >&2
+        echo "$0: there is no part \"$part\"; choose from: $known" >&2
         exit 2
         ;;
     esac
@@ -224,11 +260,11 @@ for part in $parts; do
     echo "=== $part: $seconds s"
     if [ $status != 0 ]; then
         failed="$failed $part"
+        [ $gate = no ] || ! has_passed gate || rm "$records/gate"
         [ $full = yes ] || break
         ! has_passed "$part" || rm "$records/$part"
-    elif [ $full = yes ] && [ -n "$commit" ] && [ "$commit" = "$(current_commit)" ]; then
-        mkdir -p "$records"
-        echo "$commit on $(date -u +%F), in $seconds s" >"$records/$part"
+    elif [ $full = yes ]; then
+        record "$part" $seconds
     fi
 done
 python3 tests/skipped.py $log
@@ -237,4 +273,5 @@ python3 tests/skipped.py $log
     echo "=== failed:$failed" >&2
     exit 1
 }
+[ "$parts" != "$GATE_PARTS" ] || record gate $(($(date +%s) - started))
 echo "=== passed"

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Remora among what its users have, in current versions: Python with its frameworks and Kubernetes from conda-forge, containers by podman, and
 # Prometheus' own check of the alert rules.
-# usage: ecosystem/run.sh BUILD   needs root and micromamba; the first time some GB are downloaded, into build/ecosystem
+# usage: ecosystem/run.sh BUILD [jobs]   `jobs` selects the frameworks' jobs
+# It needs root and micromamba. The first run downloads some GB into build/ecosystem.
 set -eu
 cd "$(dirname "$0")/../.."
 . ./node/packages.sh
@@ -18,6 +19,9 @@ others=$PWD/build/ecosystem
 # The differential test, the abstract suite and the multi-node jobs need the newest versions, also in an environment from an earlier run.
 "$others/bin/python" -m pip install -q --upgrade botocore fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint triton
 
+export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin"
+[ "${2:-}" != jobs ] || exec "$others/bin/python" -m pytest -q -p no:cacheprovider tests/ecosystem/test_jobs.py tests/python/test_frameworks.py
+
 # The CSI conformance tests and the provisioner are published only as Go modules and images.
 build_go() { # PROGRAM MODULE@VERSION
     [ ! -x "$others/bin/$1" ] || return 0
@@ -28,7 +32,7 @@ build_go() { # PROGRAM MODULE@VERSION
 build_go csi-sanity github.com/kubernetes-csi/csi-test/v5@v5.6.0
 build_go csi-provisioner github.com/kubernetes-csi/external-provisioner/v6@v6.3.0
 
-export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin" REMORA_TEST_LONG=1
+export REMORA_TEST_LONG=1
 for tests in python ecosystem; do
     "$others/bin/python" -m pytest -q -p no:cacheprovider "tests/$tests"
 done

@@ -290,7 +290,7 @@ static int print_profile(char **keys)
 {
     struct s3_profile profile;
     struct s3_error error;
-    const int rv = s3_profile_load(&profile, &error);
+    const int rv = s3_profile_load(&profile, "", &error);
     if (rv != 0)
         fprintf(stderr, "%s\n", error.message);
     for (; rv == 0 && *keys != NULL; keys++) {

@@ -52,6 +52,24 @@ int hub_repo_init(struct hub_repo *repo, enum hub_type type, const char *name, s
     return 0;
 }
 
+const char *hub_repo_parse_address(const char *address, struct hub_repo *ret_repo,
+                                   char ret_revision[HUB_REVISION_MAX + 1])
+{
+    const char *name = address + strlen("hf://");
+    char revision[3 * HUB_REVISION_MAX + 1]; /* has room for the percent-encoded form */
+    enum hub_type type = HUB_MODEL;
+    (void)hub_repo_skip_type(&name, &type);
+    const size_t n = strcspn(name, "@");
+    if (hub_repo_init(ret_repo, type, name, n - (n > 0 && name[n - 1] == '/')) != 0)
+        return " is not a repository: write hf://[datasets/]OWNER/NAME[@REVISION], and select files with "
+               "--include";
+    snprintf(revision, sizeof revision, "%s", name[n] == '@' ? name + n + 1 : "main");
+    if (http_url_decode_path(revision) != 0 || !hub_repo_is_revision(revision))
+        return ": the revision must be a branch, a tag or a commit";
+    strcpy(ret_revision, revision);
+    return NULL;
+}
+
 bool hub_repo_is_hex(const char *text, size_t digits)
 {
     return strspn(text, "0123456789abcdef") == digits && text[digits] == '\0';

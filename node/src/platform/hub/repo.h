@@ -27,6 +27,10 @@ struct hub_repo {
 /* Errors: INVALID for a name that the Hub does not allow. */
 int hub_repo_init(struct hub_repo *repo, enum hub_type type, const char *name, size_t n);
 
+/* Parses an address that begins with "hf://". Returns NULL, or a static text that follows the address in an error. */
+const char *hub_repo_parse_address(const char *address, struct hub_repo *ret_repo,
+                                   char ret_revision[HUB_REVISION_MAX + 1]);
+
 /* Skips "models/", "datasets/" or the like at *text. False: there is no such prefix, and nothing has changed. */
 bool hub_repo_skip_type(const char **text, enum hub_type *ret_type);
 /* That prefix as in the URL of a file, where it is empty for a model. Static storage. */

@@ -42,6 +42,8 @@ select_source(struct s3_source *source, enum s3_source_kind kind, const char *fo
 static int try_environment(const struct chooser *chooser)
 {
     struct s3_source *source = chooser->source;
+    if (chooser->profile->is_explicit)
+        return 0;
     source->key_id = s3_profile_variable("AWS_ACCESS_KEY_ID");
     source->secret = s3_profile_variable("AWS_SECRET_ACCESS_KEY");
     if (source->key_id == NULL && source->secret == NULL)
@@ -67,8 +69,8 @@ static int refuse_profile(const struct chooser *chooser, const char *feature)
 static int try_role(const struct chooser *chooser)
 {
     const struct s3_profile *profile = chooser->profile;
-    const char *token_file =
-        s3_profile_setting(profile, "AWS_WEB_IDENTITY_TOKEN_FILE", "web_identity_token_file");
+    const char *token_file = s3_profile_setting(
+        profile, profile->is_explicit ? NULL : "AWS_WEB_IDENTITY_TOKEN_FILE", "web_identity_token_file");
     const char *endpoint = s3_profile_endpoint(profile, "AWS_ENDPOINT_URL_STS", "sts");
     struct s3_source *source = chooser->source;
     struct replica_buffer aws = {0};

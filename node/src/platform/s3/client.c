@@ -13,6 +13,7 @@
 #include <stdlib.h>
 
 #define THROTTLE_MS (5 * 60 * 1000) /* S3 scales a busy prefix gradually. */
+#define UNSIGNED_MS 60000           /* between searches for credentials, which can take seconds */
 #define HASHERS_MAX 8               /* MD5 limits each to some hundred MB/s */
 
 struct s3_client {
@@ -22,6 +23,7 @@ struct s3_client {
     struct s3_provider *provider;
     struct node_workers *hashers;
     struct replica_list waiting;
+    uint64_t unsigned_until_ms;
     size_t requests_n; /* not done yet */
     struct s3_counters counters;
 };
@@ -36,7 +38,8 @@ static bool is_presigning(const struct s3_request *request)
 static bool needs_credentials(const struct s3_request *request)
 {
     return is_presigning(request) ||
-           (request->url == NULL && !request->internal.client->settings.is_anonymous);
+           (request->url == NULL && !request->internal.client->settings.is_anonymous &&
+            !request->internal.lacks_credentials);
 }
 
 static void report_done(void *context)
@@ -156,6 +159,7 @@ static void send_request(struct s3_request *request)
 static void authorize_request(struct s3_request *request)
 {
     struct s3_client *client = request->internal.client;
+    request->internal.lacks_credentials = node_now_ms() < client->unsigned_until_ms;
     if (!needs_credentials(request) || s3_provider_is_ready(client->provider)) {
         send_request(request);
     } else {
@@ -167,10 +171,17 @@ static void authorize_request(struct s3_request *request)
 static void credentials_fetched(void *context, const struct s3_error *error)
 {
     struct s3_client *client = context;
+    const enum s3_source_kind source = s3_client_origin(client)->kind;
+    const bool is_anonymous = client->settings.may_be_anonymous && error != NULL &&
+                              error->cause == S3_E_NO_CREDENTIALS &&
+                              (source == S3_SOURCE_NONE || source == S3_SOURCE_INSTANCE) &&
+                              s3_provider_generation(client->provider) == 0;
+    client->unsigned_until_ms = is_anonymous ? node_now_ms() + UNSIGNED_MS : 0;
     while (client->waiting.n > 0) {
         struct s3_request *request =
             REPLICA_ITEM(replica_list_pop(&client->waiting), struct s3_request, internal.link);
-        if (error == NULL) {
+        request->internal.lacks_credentials = is_anonymous;
+        if (error == NULL || !needs_credentials(request)) {
             send_request(request);
         } else {
             request->error = *error;

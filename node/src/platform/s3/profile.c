@@ -61,12 +61,13 @@ static const char *find_key(const struct s3_profile *profile, enum s3_profile_fi
                : s3_ini_find(ini, file == S3_CONFIG_FILE ? "" : "profile", profile->name, parent, key);
 }
 
-int s3_profile_load(struct s3_profile *profile, struct s3_error *ret_error)
+int s3_profile_load(struct s3_profile *profile, const char *name, struct s3_error *ret_error)
 {
-    const char *name = s3_profile_variable("AWS_PROFILE");
+    const bool is_explicit = name[0] != '\0';
     bool exists = false;
+    name = is_explicit ? name : s3_profile_variable("AWS_PROFILE");
     name = name != NULL ? name : s3_profile_variable("AWS_DEFAULT_PROFILE");
-    *profile = (struct s3_profile){.name = name != NULL ? name : "default"};
+    *profile = (struct s3_profile){.name = name != NULL ? name : "default", .is_explicit = is_explicit};
     for (enum s3_profile_file file = 0; file < S3_FILES_N; file++) {
         const int rv = load_file(profile, file, ret_error);
         if (rv != 0)
@@ -74,9 +75,9 @@ int s3_profile_load(struct s3_profile *profile, struct s3_error *ret_error)
         exists |= find_key(profile, file, "", "") != NULL;
     }
     if (!exists && strcmp(profile->name, "default") != 0)
-        return s3_error_set(ret_error, S3_E_INVALID, "profile %s is in neither %s nor %s; check AWS_PROFILE",
-                            profile->name, profile->files[S3_CREDENTIALS_FILE].path,
-                            profile->files[S3_CONFIG_FILE].path);
+        return s3_error_set(ret_error, S3_E_INVALID, "profile %s is in neither %s nor %s; %s", profile->name,
+                            profile->files[S3_CREDENTIALS_FILE].path, profile->files[S3_CONFIG_FILE].path,
+                            is_explicit ? "add it on this node" : "check AWS_PROFILE");
     return 0;
 }
 
@@ -94,13 +95,19 @@ const char *s3_profile_in_file(const struct s3_profile *profile, enum s3_profile
     return unless_empty(find_key(profile, file, parent, key));
 }
 
+static const char * override(const struct s3_profile *profile, const char *variable, const char *in_file)
+{
+    const char *value = variable != NULL ? s3_profile_variable(variable) : NULL;
+    return value == NULL || (profile->is_explicit && in_file != NULL) ? in_file : value;
+}
+
 static const char *find_setting(const struct s3_profile *profile, const char *variable, const char *parent,
                                 const char *key)
 {
-    const char *value = variable != NULL ? s3_profile_variable(variable) : NULL;
+    const char *value = NULL;
     for (enum s3_profile_file file = 0; value == NULL && file < S3_FILES_N; file++)
         value = s3_profile_in_file(profile, file, parent, key);
-    return value;
+    return override(profile, variable, value);
 }
 
 const char *s3_profile_setting(const struct s3_profile *profile, const char *variable, const char *key)
@@ -115,15 +122,14 @@ const char *s3_profile_s3_setting(const struct s3_profile *profile, const char *
 
 const char *s3_profile_endpoint(const struct s3_profile *profile, const char *variable, const char *service)
 {
-    const char *services = s3_profile_setting(profile, NULL, "services"),
-               *value = s3_profile_variable(variable);
-    if (value == NULL)
-        value = s3_profile_variable("AWS_ENDPOINT_URL");
-    if (value == NULL && services != NULL)
+    const char *services = s3_profile_setting(profile, NULL, "services"), *value = NULL;
+    if (services != NULL)
         value = unless_empty(
             s3_ini_find(&profile->files[S3_CONFIG_FILE].ini, "services", services, service, "endpoint_url"));
     if (value ==
         NULL) /* where providers' guides put it for a plugin of the AWS CLI; ignoring it would select AWS */
         value = s3_profile_in_file(profile, S3_CONFIG_FILE, service, "endpoint_url");
-    return value != NULL ? value : s3_profile_setting(profile, NULL, "endpoint_url");
+    if (value == NULL)
+        value = s3_profile_setting(profile, NULL, "endpoint_url");
+    return override(profile, s3_profile_variable(variable) != NULL ? variable : "AWS_ENDPOINT_URL", value);
 }

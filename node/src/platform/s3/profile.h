@@ -13,6 +13,7 @@ enum s3_profile_file { S3_CREDENTIALS_FILE, S3_CONFIG_FILE, S3_FILES_N };
 
 struct s3_profile {
     const char *name;
+    bool is_explicit; /* The caller has named it, so its settings and credentials precede the variables. */
     struct {
         char path[PATH_MAX];
         struct replica_buffer text;
@@ -21,8 +22,8 @@ struct s3_profile {
 };
 
 /* A missing file counts as empty, but a profile that is selected by name must exist. The profile is to be closed
- * either way. Causes: INVALID, LOCAL. */
-int s3_profile_load(struct s3_profile *profile, struct s3_error *ret_error);
+ * either way. name is borrowed; if it is empty, AWS_PROFILE applies. Causes: INVALID, LOCAL. */
+int s3_profile_load(struct s3_profile *profile, const char *name, struct s3_error *ret_error);
 void s3_profile_close(struct s3_profile *profile);
 
 /* Each returns NULL if the setting is unset. */

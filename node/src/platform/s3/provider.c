@@ -39,7 +39,7 @@ static void run_fetch(struct node_job *job)
     struct s3_source source = {0};
     struct s3_profile profile;
     error->cause = S3_OK;
-    if (s3_profile_load(&profile, error) == 0 &&
+    if (s3_profile_load(&profile, provider->settings->profile, error) == 0 &&
         s3_chain_choose(&profile, provider->settings, &source, error) == 0)
         (void)s3_fetch_credentials(&source, provider->settings, &provider->is_destroyed,
                                    &provider->next.credentials, error);

@@ -5,6 +5,7 @@
 #include "platform/s3/profile.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <strings.h>
 #include <unistd.h>
@@ -49,8 +50,8 @@ int s3_settings_parse_count(const char *text, const char *what, unsigned *ret_co
 
 static int read_region(const struct s3_profile *profile, struct s3_settings *settings, struct s3_error *error)
 {
-    const char *region = s3_profile_variable("AWS_REGION");
-    region = region != NULL ? region : s3_profile_setting(profile, "AWS_DEFAULT_REGION", "region");
+    const char *variable = s3_profile_variable("AWS_REGION") != NULL ? "AWS_REGION" : "AWS_DEFAULT_REGION";
+    const char *region = s3_profile_setting(profile, variable, "region");
     if (region != NULL && !s3_settings_is_region(region))
         return s3_error_set(error, S3_E_INVALID,
                             "the region (AWS_REGION or region) must be a name like eu-west-1, not \"%s\"",
@@ -155,9 +156,15 @@ static int read_settings(const struct s3_profile *profile, struct s3_settings *s
 
 int s3_settings_load(struct s3_settings *ret_settings, struct s3_error *ret_error)
 {
+    return s3_settings_load_profile("", ret_settings, ret_error);
+}
+
+int s3_settings_load_profile(const char *name, struct s3_settings *ret_settings, struct s3_error *ret_error)
+{
     struct s3_settings settings = {0};
     struct s3_profile profile;
-    int rv = s3_profile_load(&profile, ret_error);
+    int rv = s3_profile_load(&profile, name, ret_error);
+    snprintf(settings.profile, sizeof settings.profile, "%s", name);
     if (rv == 0)
         rv = read_settings(&profile, &settings, ret_error);
     s3_profile_close(&profile);

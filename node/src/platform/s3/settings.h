@@ -10,6 +10,7 @@
 
 #define S3_REGION_MAX   63 /* it becomes a DNS label */
 #define S3_ENDPOINT_MAX 511
+#define S3_PROFILE_MAX  127
 #define S3_KMS_KEY_MAX  511 /* The ARN of a key or an alias is shorter. */
 
 enum s3_style {
@@ -27,9 +28,11 @@ struct s3_encryption {
 struct s3_settings {
     char endpoint[S3_ENDPOINT_MAX + 1]; /* a valid URL without a trailing "/"; empty: AWS */
     char region[S3_REGION_MAX + 1];
+    char profile[S3_PROFILE_MAX + 1]; /* empty: AWS_PROFILE selects it */
     enum s3_style style;
     char ca_file[PATH_MAX]; /* empty: the system's certificates */
     bool is_anonymous;      /* send unsigned requests, for public buckets */
+    bool may_be_anonymous;  /* the same, but only while no credentials are found */
     bool uses_fips;         /* AWS's FIPS endpoints, unless an endpoint is configured */
     bool is_payer;          /* accept the charges of requester-pays buckets */
     struct s3_encryption encryption;
@@ -38,6 +41,8 @@ struct s3_settings {
 
 /* Reads the environment and AWS's files, and makes no connection. Causes: INVALID, LOCAL. */
 int s3_settings_load(struct s3_settings *ret_settings, struct s3_error *ret_error);
+/* The same for the profile of that name, whose settings and credentials then precede the variables. */
+int s3_settings_load_profile(const char *name, struct s3_settings *ret_settings, struct s3_error *ret_error);
 /* Validates and copies an endpoint. `what` names the setting for the error, which does not quote it. Cause: INVALID. */
 int s3_settings_copy_endpoint(const char *text, const char *what, char ret_endpoint[S3_ENDPOINT_MAX + 1],
                               struct s3_error *ret_error);

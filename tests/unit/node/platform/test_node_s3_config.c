@@ -76,7 +76,7 @@ static int load(void)
     int rv = s3_settings_load(&settings, &error);
     s3_profile_close(&profile);
     if (rv == 0)
-        rv = s3_profile_load(&profile, &error);
+        rv = s3_profile_load(&profile, "", &error);
     return rv != 0 ? rv : s3_chain_choose(&profile, &settings, &source, &error);
 }
 

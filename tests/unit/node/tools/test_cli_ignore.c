@@ -1,7 +1,7 @@
 /* What is left out by patterns: as gitignore(5) says, and as git itself does it where it is installed. */
+#include "platform/config/glob.h"
 #include "scratch_support.h"
 #include "skip.h"
-#include "tools/cli/paths/glob.h"
 #include "tools/cli/paths/ignore.h"
 
 #include <setjmp.h>
@@ -86,9 +86,9 @@ static void no_pattern_takes_for_ever(void **state)
     for (size_t i = 9; i < 4000; i += 10)
         path[i] = '/';
     path[4000] = '\0';
-    assert_false(cli_glob("**/*a*a*a*/**/*a*a*a*/**/*a*a*a*/**/*a*a*a*a*a*a*a*a*/b", path));
+    assert_false(node_glob("**/*a*a*a*/**/*a*a*a*/**/*a*a*a*/**/*a*a*a*a*a*a*a*a*/b", path));
     memset(path, 'a', 4000);
-    assert_false(cli_glob("*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*b", path));
+    assert_false(node_glob("*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*a*b", path));
 }
 
 /* Against git: generated patterns, and for all of them the same paths. */

@@ -1,16 +1,11 @@
 #include "tools/cli/import/source.h"
 
 #include "client/json.h"
+#include "platform/hub/settings.h"
 #include "tools/cli/patience.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-const char *import_source_variable(const char *name)
-{
-    const char *value = getenv(name);
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
 
 static bool show_progress(void *context)
 {
@@ -28,12 +23,10 @@ static bool show_progress(void *context)
 
 static int init_downloader(struct import_source *source)
 {
-    static const char *const CA_VARIABLES[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"};
-    struct http_options options = {.connections = source->type->connections,
+    struct http_options options = {.ca_file = hub_settings_ca_file(),
+                                   .connections = source->type->connections,
                                    .threads = IMPORT_HTTP_THREADS,
                                    .stall_ms = source->cli->timeout_ms};
-    for (size_t i = 0; options.ca_file == NULL && i < sizeof CA_VARIABLES / sizeof CA_VARIABLES[0]; i++)
-        options.ca_file = import_source_variable(CA_VARIABLES[i]);
     source->downloader = (struct downloader){.options = options,
                                              .authorization = "",
                                              .patience_ms = DOWNLOAD_PATIENCE_MS,

@@ -79,8 +79,6 @@ void import_source_destroy(struct import_source **source);
 
 /* For the types of sources */
 
-/* The value of an environment variable, or NULL if it is unset or empty. */
-const char *import_source_variable(const char *name);
 /* Starts the request as a download of request->download.url. */
 void import_source_download(struct import_source *source, struct import_request *request);
 void import_source_release_download(struct import_request *request);

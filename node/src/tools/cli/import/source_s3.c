@@ -3,6 +3,7 @@
 #include "tools/cli/import/source.h"
 
 #include "platform/download/checksum.h"
+#include "platform/download/listing.h"
 #include "platform/http/format.h"
 
 #include <inttypes.h>
@@ -16,6 +17,7 @@ struct bucket_source {
     const char *key;
     struct replica_buffer prefix; /* the key, with a final slash unless it is empty */
     struct replica_buffer scope;  /* of import_offer */
+    struct import_listing *listing;
     bool is_single;
 };
 
@@ -196,52 +198,30 @@ static int review_mismatch(struct import_source *source, const struct import_req
 
 /* Listing */
 
-/* An empty object whose key ends with a slash marks a directory. */
-static int offer_object(struct bucket_source *bucket, struct s3_entry *entry, struct import_listing *listing)
+static int offer_object(void *context, const char *name, bool is_directory, const struct s3_entry *entry)
 {
-    struct import_offer offer = {.kind = IMPORT_RANGES,
-                                 .size = entry->size,
-                                 .version = entry->etag,
-                                 .scope = http_format_text(&bucket->scope)};
-    const size_t n = strlen(entry->key);
-    if (entry->is_prefix || entry->size == IMPORT_SIZE_UNKNOWN ||
-        strncmp(entry->key, http_format_text(&bucket->prefix), bucket->prefix.size) != 0)
-        return import_report_fail(bucket->source.cli, CLI_FAILED,
-                                  "%s: the server's listing has the invalid entry \"%s\"",
-                                  bucket->source.name, entry->key);
-    if (entry->size == 0 && n == bucket->prefix.size)
-        return 0;
-    if (entry->size == 0 && entry->key[n - 1] == '/') {
-        entry->key[n - 1] = '\0';
-        offer.kind = IMPORT_DIRECTORY;
-    }
-    offer.name = entry->key + bucket->prefix.size;
-    return import_listing_offer(listing, &offer);
+    struct bucket_source *bucket = context;
+    return import_listing_offer(
+        bucket->listing, &(struct import_offer){.name = name,
+                                                .kind = is_directory ? IMPORT_DIRECTORY : IMPORT_RANGES,
+                                                .size = entry->size,
+                                                .version = entry->etag,
+                                                .scope = http_format_text(&bucket->scope)});
 }
 
 static int list_prefix(struct bucket_source *bucket, struct import_listing *listing)
 {
-    struct replica_buffer token = {0};
+    struct download_listing pages = {.downloader = &bucket->source.downloader,
+                                     .context = bucket,
+                                     .client = bucket->client,
+                                     .bucket = &bucket->bucket};
     int code = import_listing_set_root(listing, "");
-    for (bool has_more = true; code == 0 && has_more;) {
-        struct import_request request = {.s3 = {.operation = S3_LIST,
-                                                .key = http_format_text(&bucket->prefix),
-                                                .token = (const char *)token.data}};
-        const struct s3_page *page = &request.s3.result.page;
-        code = token.failed ? cli_no_memory() : perform_s3(bucket, &request);
-        if (code == 0 && request.s3.error.cause != S3_OK)
-            code = fail_s3(&bucket->source, &request.s3.error);
-        for (size_t i = 0; code == 0 && i < page->entries_n; i++)
-            code = offer_object(bucket, &page->entries[i], listing);
-        has_more = code == 0 && page->next_token != NULL;
-        if (has_more) {
-            replica_buffer_clear(&token);
-            http_format(&token, "%s", page->next_token);
-        }
-        release_s3_request(&request);
-    }
-    replica_buffer_close(&token);
-    return code;
+    bucket->listing = listing;
+    if (code == 0)
+        code = download_listing_bucket(&pages, http_format_text(&bucket->prefix), offer_object);
+    if (code == REPLICA_E_CANCELLED)
+        return import_report_interrupt(bucket->source.cli);
+    return code < 0 ? fail_s3(&bucket->source, &pages.error) : code;
 }
 
 /* A policy that allows only the prefix denies the HEAD, and some tools mark a directory with an empty object of its name. */

@@ -1,5 +1,6 @@
 #include "tools/cli/import/words.h"
 
+#include "platform/config/glob.h"
 #include <ctype.h>
 
 #define REPEAT_OPTION "repeat --include or --exclude for each pattern, and quote patterns"
@@ -107,8 +108,8 @@ static bool matches_name_or_parent(const struct cli_ignore *patterns, const char
 
 bool import_words_select(const struct import_words *words, const char *name, bool is_directory)
 {
-    return (cli_ignore_is_empty(&words->includes) ||
-            matches_name_or_parent(&words->includes, name, is_directory)) &&
+    return node_glob_includes(words->includes.options.patterns, words->includes.options.n, name,
+                              is_directory) &&
            !matches_name_or_parent(&words->excludes, name, is_directory);
 }
 

@@ -1,8 +1,8 @@
 #include "tools/cli/paths/ignore.h"
 
+#include "platform/config/glob.h"
 #include "platform/process/text.h"
 #include "tools/cli/cli.h"
-#include "tools/cli/paths/glob.h"
 #include "tools/cli/paths/path.h"
 
 #include <errno.h>
@@ -12,30 +12,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-struct cli_ignore_pattern {
-    char *text;     /* without "!", and without a slash at either end */
-    size_t literal; /* bytes of it that are compared as they are, before the first special one */
-    bool negative, directory, anywhere; /* anywhere: compared with the last part of a path */
-};
-
 /* Patterns */
 
 int cli_ignore_add(struct cli_ignore_list *list, const char *pattern)
 {
-    struct cli_ignore_pattern added = {.negative = pattern[0] == '!'};
-    size_t n;
-    pattern += added.negative;
-    n = strlen(pattern);
-    added.directory = n > 0 && pattern[n - 1] == '/';
-    n -= added.directory;
-    added.anywhere = memchr(pattern, '/', n) == NULL;
-    if (n > 0 && pattern[0] == '/')
-        pattern++, n--;
     if (replica_grow(&list->patterns, list->n, &list->capacity, sizeof list->patterns[0]) != 0 ||
-        (added.text = strndup(pattern, n)) == NULL)
+        !node_glob_parse_rule(pattern, &list->patterns[list->n]))
         return cli_no_memory();
-    added.literal = strcspn(added.text, "*?[\\");
-    list->patterns[list->n++] = added;
+    list->n++;
     return 0;
 }
 
@@ -86,32 +70,17 @@ int cli_ignore_add_lines(struct cli_ignore_list *list, char *text, size_t size)
     return code;
 }
 
-/* As git does it: what follows the literal beginning is a pattern of its own, so that the "**" of "a**" + "/b"
- * stands for whole parts, too. */
-static bool matches(const struct cli_ignore_pattern *pattern, const char *path, bool directory)
-{
-    if (pattern->directory && !directory)
-        return false;
-    if (pattern->anywhere)
-        return cli_glob(pattern->text, cli_path_last(path));
-    return strncmp(pattern->text, path, pattern->literal) == 0 &&
-           cli_glob(pattern->text + pattern->literal, path + pattern->literal);
-}
-
 /* The pattern that decides, or NULL. */
-static const struct cli_ignore_pattern *find_pattern(const struct cli_ignore_list *list, const char *path,
-                                                     bool directory)
+static const struct node_glob_rule *find_pattern(const struct cli_ignore_list *list, const char *path,
+                                                 bool directory)
 {
-    for (size_t i = list->n; i > 0; i--)
-        if (matches(&list->patterns[i - 1], path + list->base, directory))
-            return &list->patterns[i - 1];
-    return NULL;
+    return node_glob_find_rule(list->patterns, list->n, path + list->base, directory);
 }
 
 bool cli_ignore_matches(const struct cli_ignore *ignore, const struct cli_ignore_list *list, const char *path,
                         bool directory)
 {
-    const struct cli_ignore_pattern *found = find_pattern(&ignore->options, path, directory);
+    const struct node_glob_rule *found = find_pattern(&ignore->options, path, directory);
     for (; found == NULL && list != NULL; list = list->above)
         found = find_pattern(list, path, directory);
     if (found == NULL)

@@ -15,11 +15,11 @@
     ((size_t)16 << 20) /* each pattern is tried on each path: more would take for ever */
 
 struct cli;
-struct cli_ignore_pattern;
+struct node_glob_rule;
 
 /* Patterns of one origin. {0}: none. */
 struct cli_ignore_list {
-    struct cli_ignore_pattern *patterns;
+    struct node_glob_rule *patterns;
     size_t n, capacity;
     size_t base;                         /* bytes of a path before the part that they are compared with */
     const struct cli_ignore_list *above; /* of a directory: what the directories above it say */

@@ -1,6 +1,8 @@
-#include "tools/cli/paths/glob.h"
+#include "platform/config/glob.h"
 
-#include <stddef.h>
+#include "replica/path.h"
+
+#include <stdio.h>
 #include <string.h>
 
 #define DIGITS "0123456789"
@@ -161,7 +163,7 @@ static bool take_more(struct matcher *m)
     return m->parts.p != NULL && take_a_part(m);
 }
 
-bool cli_glob(const char *pattern, const char *path)
+bool node_glob(const char *pattern, const char *path)
 {
     struct matcher m = {.pattern = pattern, .p = pattern, .t = path};
     bool result;
@@ -177,4 +179,60 @@ bool cli_glob(const char *pattern, const char *path)
             return false;
         }
     }
+}
+
+bool node_glob_parse_rule(const char *pattern, struct node_glob_rule *ret_rule)
+{
+    struct node_glob_rule added = {.negative = pattern[0] == '!'};
+    size_t n;
+    pattern += added.negative;
+    n = strlen(pattern);
+    added.directory = n > 0 && pattern[n - 1] == '/';
+    n -= added.directory;
+    added.anywhere = memchr(pattern, '/', n) == NULL;
+    if (n > 0 && pattern[0] == '/')
+        pattern++, n--;
+    if ((added.text = strndup(pattern, n)) == NULL)
+        return false;
+    added.literal = strcspn(added.text, "*?[\\");
+    *ret_rule = added;
+    return true;
+}
+
+/* As git does it: what follows the literal beginning is a pattern of its own, so that the "**" of "a**" + "/b"
+ * stands for whole parts, too. */
+static bool matches_rule(const struct node_glob_rule *pattern, const char *path, bool directory)
+{
+    const char *slash = strrchr(path, '/');
+    if (pattern->directory && !directory)
+        return false;
+    if (pattern->anywhere)
+        return node_glob(pattern->text, slash != NULL ? slash + 1 : path);
+    return strncmp(pattern->text, path, pattern->literal) == 0 &&
+           node_glob(pattern->text + pattern->literal, path + pattern->literal);
+}
+
+const struct node_glob_rule *node_glob_find_rule(const struct node_glob_rule *rules, size_t n,
+                                                 const char *path, bool directory)
+{
+    while (n-- > 0)
+        if (matches_rule(&rules[n], path, directory))
+            return &rules[n];
+    return NULL;
+}
+
+bool node_glob_includes(const struct node_glob_rule *rules, size_t n, const char *path, bool directory)
+{
+    char rest[REPLICA_PATH_MAX + 1], *slash;
+    const struct node_glob_rule *rule;
+    if (n == 0)
+        return true;
+    snprintf(rest, sizeof rest, "%s", path);
+    while ((rule = node_glob_find_rule(rules, n, rest, directory)) == NULL || rule->negative) {
+        if ((slash = strrchr(rest, '/')) == NULL)
+            return false;
+        *slash = '\0';
+        directory = true;
+    }
+    return true;
 }

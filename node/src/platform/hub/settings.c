@@ -1,0 +1,113 @@
+#include "platform/hub/settings.h"
+
+#include "platform/http/format.h"
+#include "platform/http/url.h"
+#include "platform/hub/repo.h"
+#include "replica/error.h"
+
+#include <errno.h>
+#include <sodium.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define TOKEN_MAX       4096
+#define BYTE_ORDER_MARK "\xEF\xBB\xBF"
+#define WHITESPACE      " \t\r\n"
+
+/* NULL if the variable is unset or empty. */
+static const char *read_variable(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+__attribute__((format(printf, 3, 4))) static int note_problem(struct hub_settings *settings, int code,
+                                                              const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    vsnprintf(settings->problem, sizeof settings->problem, format, arguments);
+    va_end(arguments);
+    return code;
+}
+
+/* As huggingface_hub finds it. False: no variable leads to a token file. */
+static bool find_token_file(char ret_path[PATH_MAX])
+{
+    static const char *const PLACES[][2] = {{"HF_TOKEN_PATH", ""},
+                                            {"HF_HOME", "/token"},
+                                            {"XDG_CACHE_HOME", "/huggingface/token"},
+                                            {"HOME", "/.cache/huggingface/token"}};
+    const char *home = read_variable("HOME");
+    for (size_t i = 0; i < sizeof PLACES / sizeof PLACES[0]; i++) {
+        const char *value = read_variable(PLACES[i][0]);
+        if (value != NULL) {
+            const bool is_in_home = home != NULL && strncmp(value, "~/", 2) == 0;
+            return snprintf(ret_path, PATH_MAX, "%s%s%s", is_in_home ? home : "", value + is_in_home,
+                            PLACES[i][1]) < PATH_MAX;
+        }
+    }
+    return false;
+}
+
+static int set_token(struct hub_settings *settings, const char *text, const char *origin)
+{
+    size_t n = 0;
+    if (strncmp(text, BYTE_ORDER_MARK, strlen(BYTE_ORDER_MARK)) == 0)
+        text += strlen(BYTE_ORDER_MARK);
+    text += strspn(text, WHITESPACE);
+    while (text[n] > ' ' && text[n] <= '~')
+        n++;
+    if (text[n + strspn(text + n, WHITESPACE)] != '\0')
+        return note_problem(settings, REPLICA_E_INVALID, "%s must hold one token, as ASCII text", origin);
+    if (n == 0)
+        return 0;
+    http_format(&settings->bearer, "Bearer %.*s", (int)n, text);
+    return settings->bearer.failed ? note_problem(settings, REPLICA_E_NOMEM, "out of memory") : 0;
+}
+
+static int load_token(struct hub_settings *settings)
+{
+    static const char *const VARIABLES[] = {"HF_TOKEN", "HUGGING_FACE_HUB_TOKEN"};
+    char path[PATH_MAX], text[TOKEN_MAX + 1] = "";
+    FILE *file;
+    int code;
+    for (size_t i = 0; i < sizeof VARIABLES / sizeof VARIABLES[0]; i++)
+        if (read_variable(VARIABLES[i]) != NULL)
+            return set_token(settings, read_variable(VARIABLES[i]), VARIABLES[i]);
+    if (!find_token_file(path))
+        return 0;
+    file = fopen(path, "re");
+    if (file == NULL ? errno != ENOENT : fread(text, 1, TOKEN_MAX, file) == 0 && ferror(file))
+        note_problem(settings, 0, "cannot read %s: %s; continuing without a token", path, strerror(errno));
+    if (file != NULL)
+        fclose(file);
+    code = set_token(settings, text, path);
+    sodium_memzero(text, sizeof text);
+    return code;
+}
+
+int hub_settings_load(struct hub_settings *settings)
+{
+    const char *endpoint = read_variable("HF_ENDPOINT");
+    struct http_url url;
+    *settings = (struct hub_settings){.endpoint = endpoint != NULL ? endpoint : HUB_DEFAULT_URL};
+    if (http_url_parse(settings->endpoint, &url) != 0)
+        return note_problem(settings, REPLICA_E_INVALID,
+                            "HF_ENDPOINT must be an http:// or https:// URL without a user name");
+    return load_token(settings);
+}
+
+void hub_settings_close(struct hub_settings *settings)
+{
+    http_format_wipe(&settings->bearer);
+}
+
+const char *hub_settings_ca_file(void)
+{
+    static const char *const VARIABLES[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE"};
+    const char *path = NULL;
+    for (size_t i = 0; path == NULL && i < sizeof VARIABLES / sizeof VARIABLES[0]; i++)
+        path = read_variable(VARIABLES[i]);
+    return path;
+}

@@ -5,6 +5,7 @@
 #include "bucket/gc/bucket_wipe.h"
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_stage.h"
+#include "cluster/control/control_origin.h"
 #include "gossip/answer.h"
 #include "peer/written.h"
 #include "replica/error.h"
@@ -233,6 +234,10 @@ static int control(struct gossip_peer *peer, const struct gossip_peer_event *eve
     }
     if (request.settings.bucket.address[0] != '\0' && !gossip_bucket_address_may_choose(&peer->principal)) {
         quorum_answer_code(update, request.token, REPLICA_E_DENIED, GOSSIP_BUCKET_ADDRESS_DENIED, false);
+        return 0;
+    }
+    if (control_origin_is_named(&request.settings) && !gossip_bucket_address_may_choose(&peer->principal)) {
+        quorum_answer_code(update, request.token, REPLICA_E_DENIED, GOSSIP_ORIGIN_DENIED, false);
         return 0;
     }
     return gossip_control_step(peer->control, &e, update);

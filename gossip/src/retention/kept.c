@@ -5,9 +5,11 @@
  * seem not to be. */
 #include "retention/retention.h"
 
+#include "gossip/origin.h"
 #include "replica/backlog.h"
 #include "replica/catalog.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "volume/quorum/voter/quorum_cover.h"
 #include "volume/replication/image.h"
 
@@ -47,7 +49,8 @@ const struct attached_volume *retention_kept_with_bucket(const struct gossip_ret
 bool retention_kept_is_all_of(const struct gossip_retention *retention, const struct replica_id *volume)
 {
     return gossip_control_has_seat(retention->control, volume, &retention->self) &&
-           retention_kept_with_bucket(retention, volume) == NULL;
+           retention_kept_with_bucket(retention, volume) == NULL &&
+           !gossip_origin_is(gossip_control_volume(retention->control, volume));
 }
 
 int retention_kept_is_by_seat(const struct gossip_retention *retention, const struct replica_id *volume,
@@ -56,7 +59,8 @@ int retention_kept_is_by_seat(const struct gossip_retention *retention, const st
     const struct attached_volume *attached = retention_kept_with_bucket(retention, volume);
     bool is_seeded;
     int rv;
-    *ret_is = gossip_control_has_seat(retention->control, volume, &retention->self);
+    *ret_is =
+        gossip_control_has_seat(retention->control, volume, &retention->self) && !replica_origin_is(content);
     if (!*ret_is || attached == NULL)
         return 0;
     if (REPLICA_MUTANT(BUCKET_EVICT_BACKLOG)) {
@@ -72,7 +76,7 @@ int retention_kept_is_in_bucket(const struct gossip_retention *retention, const 
 {
     const struct attached_volume *attached = retention_kept_with_bucket(retention, volume);
     size_t reads = 0;
-    *ret_is = false;
+    *ret_is = replica_origin_is(content); /* The origin takes the place of a bucket. */
     if (attached == NULL || !quorum_cover_is_trusted(retention->quorum, attached))
         return 0;
     return replica_catalog_covers(replica_volume_map(attached->volume),

@@ -7,6 +7,7 @@
 
 #include "replica/array.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "replica/scan.h"
 
 #include <assert.h>
@@ -239,7 +240,8 @@ static bool may_rescue(const struct gossip_retention *retention, const struct go
     const struct replica_purge_state *purges =
         replica_purge_state(attached_volume_replica(retention->table, volume));
     return (from->every_volume || REPLICA_MUTANT(LEASE_OF_FOREIGN_DATA)) && purges->records_n == 0 &&
-           !purges->is_due && replica_contents_state(retention->contents, content) >= REPLICA_CONTENTS_FILLED;
+           !replica_origin_is(content) && !purges->is_due &&
+           replica_contents_state(retention->contents, content) >= REPLICA_CONTENTS_FILLED;
 }
 
 /* Errors: DENIED, and those of add_file. */

@@ -3,6 +3,7 @@
 #include "replica/contents_wipe.h"
 #include "replica/layer.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "volume/replication/bundle.h"
 #include "volume/replication/rescue.h"
 
@@ -71,9 +72,9 @@ static int find_open(struct search *search, bool *ret_holds)
 static int find_unversioned(struct search *search, bool *ret_holds)
 {
     const int rv = find_version(search, ret_holds);
-    *ret_holds =
-        !*ret_holds && (!retention_opened_is_copy(search->retention, search->content) ||
-                        retention_leased_files_find(search->retention, NULL, search->content) != NULL);
+    *ret_holds = !*ret_holds && !replica_origin_is(search->content) &&
+                 (!retention_opened_is_copy(search->retention, search->content) ||
+                  retention_leased_files_find(search->retention, NULL, search->content) != NULL);
     return rv;
 }
 

@@ -14,6 +14,7 @@
  * run releases again. A voter that needs freed data to follow the log learns the current state instead (quorum_learn.c). */
 #include "retention/retention.h"
 
+#include "gossip/origin.h"
 #include "replica/error.h"
 #include "replica/map_extended.h"
 #include "replica/mutant.h"
@@ -201,8 +202,9 @@ static bool is_eligible(const struct gossip_retention *retention, const struct a
     const struct reclaim_run *run = &retention->reclaim.run;
     const struct gossip_volume *volume = gossip_control_volume(retention->control, &attached->id);
     const struct replica_volume_state *state = replica_volume_state(attached->volume);
-    /* With a bucket, history takes no space that archiving and eviction cannot free. */
-    const bool frees_for_space = volume != NULL && volume->frees_history && volume->bucket.address[0] == '\0';
+    /* With a bucket or an origin, history takes no space that archiving and eviction cannot free. */
+    const bool frees_for_space = volume != NULL && volume->frees_history &&
+                                 volume->bucket.address[0] == '\0' && !gossip_origin_is(volume);
     if (volume == NULL || volume->deleted || state->map_lost || image_is_coming(attached) ||
         !gossip_configuration_has_seat(&volume->configuration, &retention->self))
         return false;

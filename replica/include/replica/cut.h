@@ -68,6 +68,7 @@ bool replica_cut_is_misdated(const struct replica_cut *cut, uint64_t wall_ms);
  *   NOTFOUND   No commit that this store knows has that id.
  *   EXISTS     Several have.
  *   EXPIRED    This store's history does not reach back to the cut.
+ *   UNLISTED   The tree is an incomplete listing of an origin.
  *   BUSY       This store is not ready, and the step can be repeated later.
  *   CORRUPT, IO, NOMEM. */
 int replica_cut_step(const struct replica_volume *volume, struct replica_cut *cut,

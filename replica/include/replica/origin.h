@@ -59,7 +59,9 @@ struct replica_origin_listing {
     uint64_t time_ms; /* when the listing began */
     uint64_t skipped; /* keys that cannot be files */
     char revision[REPLICA_ORIGIN_REVISION_MAX + 1]; /* the Hub's commit, or "" */
-    struct replica_stamp stamp;                     /* of the marker's version; it is not encoded */
+    /* Of the marker's version. These are not encoded. */
+    struct replica_stamp stamp, base;
+    uint64_t apply_seq;
 };
 void replica_origin_code_listing(struct replica_codec *c, struct replica_origin_listing *listing);
 bool replica_origin_is_marker(struct replica_path path);

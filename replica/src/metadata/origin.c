@@ -153,7 +153,11 @@ static int search_path(void *context, struct replica_path path)
 int replica_origin_find(const struct replica_map *map, const struct replica_content_id *content,
                         struct replica_origin_object *ret_object)
 {
+    struct replica_origin_object listed;
     const int rv = map_reference_each(map, content, search_path, &(struct search){map, content, ret_object});
+    /* The id does not cover the revision, so the writer of a tag could have put a false one there. */
+    if (rv > 0 && search_path(&(struct search){map, content, &listed}, path_of(ret_object->key)) > 0)
+        *ret_object = listed;
     return rv > 0 ? 0 : rv == 0 ? REPLICA_E_NOTFOUND : rv;
 }
 
@@ -188,6 +192,8 @@ int replica_origin_listing(const struct replica_map *map, uint64_t apply_seq,
         if (REPLICA_DECODE(blob->data, blob->size, replica_origin_code_listing, &listing) != 0)
             listing = (struct replica_origin_listing){0}; /* The next refresh replaces it. */
         listing.stamp = version.stamp;
+        listing.base = version.base;
+        listing.apply_seq = version.apply_seq;
     }
     replica_version_close(&version);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)

@@ -252,7 +252,7 @@ void quorum_wire_cut_part(struct replica_codec *c, struct cut_answer *part)
     quorum_wire_error(c, &part->code, INT32_MIN);
     replica_codec_require(c, part->code == 0 || part->code == REPLICA_E_NOTFOUND ||
                                  part->code == REPLICA_E_EXISTS || part->code == REPLICA_E_EXPIRED ||
-                                 part->code == REPLICA_E_BUSY);
+                                 part->code == REPLICA_E_BUSY || part->code == REPLICA_E_UNLISTED);
     replica_cut_code(c, &part->cut);
     replica_codec_bin(c, &part->part, &part->part_n, SIZE_MAX);
 }

@@ -1,4 +1,5 @@
 /* Entries as apps see them, both ways. */
+#include "replica/origin.h"
 #include "services/api/call.h"
 
 #include <stdlib.h>
@@ -25,7 +26,7 @@ const char *api_entry_kind_name(enum replica_kind kind)
 
 static int pack_xattr(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
 {
-    if (node_mounts_is_inode_xattr(name, name_n))
+    if (node_mounts_is_inode_xattr(name, name_n) || replica_origin_is_hidden(name, name_n))
         return 0;
     struct replica_buffer *pair = api_pack_values(context, 1);
     replica_pack_str(pair, name, name_n);

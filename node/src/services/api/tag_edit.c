@@ -12,6 +12,7 @@
  *
  * A creation and tag.move are conditional commits.  */
 #include "replica/tag_edit.h"
+#include "gossip/origin.h"
 #include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "replica/condition.h"
@@ -53,7 +54,7 @@ struct tagging {
     char source_name[REPLICA_TAG_NAME_MAX + 1]; /* the X of a VOL@X with the tagged tree; empty: unknown */
     char if_at[VERSION_WORD_MAX + 1];           /* tag.move: where the tag must be; otherwise empty */
     struct replica_stamp pointer;               /* tag.move: the version of the pointer that is there */
-    struct tag_view base, source;               /* The source is open only for a version. */
+    struct tag_view base, source;               /* The source is open only for a version or a listing. */
     struct replica_tag_edit_options options;
     struct replica_tag_edit *edit;
     enum replica_tag_action action;
@@ -462,7 +463,9 @@ static void open_views(struct api_call *call)
             tagging->options.idle_ms = tagging->began_ms;
         }
         api_random_id(&tagging->options.tree);
-        if (action != REPLICA_TAG_PART && call->version.kind != REPLICA_VIEW_LATEST) {
+        if (action != REPLICA_TAG_PART &&
+            (call->version.kind != REPLICA_VIEW_LATEST ||
+             (action != REPLICA_TAG_DELETE && gossip_origin_is(api_call_volume(call))))) {
             API_AWAIT(call, api_view_owner_open(call, source, GOSSIP_RELOAD_QUORUM, &tagging->source.id));
             if (!take_picture(call, &tagging->source))
                 return;

@@ -47,6 +47,10 @@ static void close_latest(struct api_call *call)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_CLOSE};
     API_TASK (call) {
+        if (call->code == REPLICA_E_UNLISTED) { /* The replica is up to date all the same. */
+            call->code = 0;
+            return;
+        }
         if (call->code != 0 && call->code != REPLICA_E_EXISTS)
             return;
         request.view = API_ANSWER(call, struct gossip_opened).view;

@@ -1,8 +1,11 @@
 /* volume.watch: the call, and its wait for a commit. */
 #include "services/api/watch.h"
 
+#include "gossip/origin.h"
 #include "platform/config/mount_words.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
+#include "replica/origin_shown.h"
 #include "replica/volume.h"
 #include "services/api/fs.h"
 #include "services/api/methods.h"
@@ -57,6 +60,10 @@ static const struct replica_volume *find_newest(struct watch *watch, struct api_
     *ret_newest = (struct api_span_end){.apply_seq = replica_volume_state(volume)->applied_seq};
     if (watch->page.span.is_tag)
         rv = api_span_find_tag(volume, watch->call->version.text, ret_newest->apply_seq, ret_newest);
+    else if (gossip_origin_is(entry))
+        ret_newest->apply_seq =
+            replica_max(replica_origin_shown_seq(volume, ret_newest->apply_seq),
+                        replica_min(watch->page.cursor.at.apply_seq, ret_newest->apply_seq));
     if (rv != 0)
         api_call_fail(watch->call, rv, NULL);
     return rv == 0 ? volume : NULL;

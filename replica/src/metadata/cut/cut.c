@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/hlc.h"
+#include "replica/origin.h"
 
 #include <string.h>
 
@@ -158,6 +159,13 @@ static int walk_places(const struct replica_volume *volume, struct replica_cut *
     return rv;
 }
 
+static int check_listed(const struct replica_volume *volume, const struct replica_cut *cut)
+{
+    struct replica_origin_listing listing;
+    const int rv = replica_origin_listing(&volume->map, cut->last_seq, &listing);
+    return rv == 0 && listing.stamp.hlc != 0 && !listing.is_complete ? REPLICA_E_UNLISTED : rv;
+}
+
 /* A sweep may begin between two steps, so each step checks that all versions it needs are still in the map. */
 static int check_retained(const struct replica_volume *volume, const struct replica_cut *cut)
 {
@@ -166,7 +174,7 @@ static int check_retained(const struct replica_volume *volume, const struct repl
         cut->goal == REPLICA_CUT_TREE ? replica_volume_whole_from(volume) : volume_sweep_reach(volume);
     const uint64_t oldest = swept > volume->places.start_seq ? swept : volume->places.start_seq;
     if (cut->goal == REPLICA_CUT_TREE)
-        return cut->prefix_seq >= oldest ? 0 : REPLICA_E_EXPIRED;
+        return cut->prefix_seq >= oldest ? check_listed(volume, cut) : REPLICA_E_EXPIRED;
     if (replica_stamp_is_zero(&cut->newest.stamp))
         return REPLICA_E_NOTFOUND;
     return cut->newest_seq > oldest ? 0 : REPLICA_E_EXPIRED;

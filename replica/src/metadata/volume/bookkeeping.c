@@ -3,6 +3,7 @@
 #include "metadata/catalog/catalog.h"
 #include "metadata/volume/volume.h"
 #include "replica/catalog_lock.h"
+#include "replica/origin.h"
 
 #include <string.h>
 
@@ -20,8 +21,11 @@ int bookkeeping_count_entries(const struct replica_volume *volume, size_t *reads
             return rv;
         all += n;
     }
-    *ret_n = all;
-    return 0;
+    struct replica_origin_listing listing;
+    const int rv = replica_origin_listing(&volume->map, volume->state.applied_seq, &listing);
+    if (rv == 0)
+        *ret_n = all + (listing.stamp.hlc != 0);
+    return rv;
 }
 
 uint64_t replica_bookkeeping_inodes_without(const struct replica_volume *volume)

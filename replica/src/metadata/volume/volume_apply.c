@@ -3,6 +3,7 @@
 #include "replica/error.h"
 #include "replica/lean.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -145,7 +146,8 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
             return rv;
         job->is_purge = job->is_purge || replica_purge_has_path(op.path);
         /* An imported commit was never prepared here, so its files have no need records. */
-        if (volume->imported == NULL && !op.tombstone && op.entry.blob.kind == REPLICA_BLOB_CONTENT)
+        if (volume->imported == NULL && !op.tombstone && op.entry.blob.kind == REPLICA_BLOB_CONTENT &&
+            !replica_origin_is_entry(&op.entry))
             replica_volume_need_remove(volume, &job->work->delta.commit, &op.entry.blob.content, log);
     }
     job->offset = reader.offset;

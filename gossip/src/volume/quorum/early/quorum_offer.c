@@ -13,6 +13,7 @@
 #include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/origin.h"
 #include "volume/quorum/early/quorum_early.h"
 #include "volume/quorum/quorum_purge.h"
 
@@ -190,7 +191,7 @@ static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_ev
         offer->generation = 0;
         return 0;
     }
-    if (content->length == 0 || replica_span_is(content) ||
+    if (content->length == 0 || replica_span_is(content) || replica_origin_is(content) ||
         quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
         replica_contents_state(quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED)
         return 0;

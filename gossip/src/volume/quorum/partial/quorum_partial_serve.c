@@ -1,8 +1,10 @@
 /* A voter describes snapshots and gives their slices. It keeps no state, so any voter can answer any question. */
 #include "volume/quorum/partial/quorum_partial.h"
 
+#include "gossip/origin.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/origin_shown.h"
 #include "volume/quorum/partial/quorum_release.h"
 #include "volume/quorum/quorum_wire.h"
 #include "volume/replication/image.h"
@@ -50,6 +52,10 @@ static int describe_snapshot(const struct gossip_quorum *quorum, const struct at
     if (wanted->is_release)
         return quorum_release_describe(quorum, attached, wanted, reads, ret_snapshot);
     if (state->totals.inodes < quorum->options.partial_inodes_min)
+        return REPLICA_E_REFUSED;
+    if (wanted->tag[0] == '\0' && gossip_origin_is(gossip_control_volume(quorum->control, &attached->id)) &&
+        (state->applied_seq == 0 ||
+         replica_origin_shown_seq(attached->volume, state->applied_seq) != state->applied_seq))
         return REPLICA_E_REFUSED;
     return replica_slice_describe(attached->volume, wanted->tag, ret_snapshot);
 }

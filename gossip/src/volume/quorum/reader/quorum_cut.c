@@ -252,7 +252,8 @@ static void end_step(struct gossip_quorum *quorum, struct reload *reload, enum r
                      int code, struct gossip_time time, struct gossip_update *update)
 {
     struct cut_job *job = reload->cut;
-    if (code == REPLICA_E_EXISTS || (code == 0 && job->cut.stamp.hlc < job->freed_hlc)) {
+    if (code == REPLICA_E_EXISTS || code == REPLICA_E_UNLISTED ||
+        (code == 0 && job->cut.stamp.hlc < job->freed_hlc)) {
         quorum_cut_end_fail(quorum, reload, code != 0 ? code : REPLICA_E_EXPIRED, update);
         return;
     }

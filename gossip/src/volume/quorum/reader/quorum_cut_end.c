@@ -57,6 +57,13 @@ static int describe(const struct reload *reload, int code, const char *volume, c
         describe_ambiguous(&job->cut, ret_text, size);
         return REPLICA_E_INVALID;
     }
+    if (code == REPLICA_E_UNLISTED) {
+        snprintf(ret_text, size,
+                 "is in the middle of a refresh; name the last commit of that refresh, which `remora log %s` "
+                 "lists",
+                 volume);
+        return REPLICA_E_NOTFOUND;
+    }
     if (code == REPLICA_E_REFUSED) {
         snprintf(ret_text, size,
                  "could show the wrong version: the voters' clocks were ahead or disagreed around that "

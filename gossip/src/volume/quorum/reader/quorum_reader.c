@@ -19,6 +19,7 @@
 #include "replica/mutant.h"
 #include "volume/quorum/partial/quorum_partial.h"
 #include "volume/quorum/quorum_wire.h"
+#include "volume/quorum/reader/quorum_listing.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/lean.h"
 
@@ -528,6 +529,8 @@ static void expire(struct gossip_quorum *quorum, struct reload *reload, struct g
                                "this node's history of the volume has diverged from that of its voters; "
                                "`remora doctor` says what to do",
                                update);
+    else if (reload->awaits_listing)
+        quorum_listing_fail(quorum, reload, update);
     else if (reload->awaits_purge)
         quorum_reader_end_fail(
             quorum, reload, REPLICA_E_UNAVAILABLE,

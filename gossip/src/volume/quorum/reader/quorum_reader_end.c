@@ -10,6 +10,7 @@
 #include "replica/volume_mark.h"
 #include "volume/quorum/partial/quorum_partial.h"
 #include "volume/quorum/quorum_purge.h"
+#include "volume/quorum/reader/quorum_listing.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -188,6 +189,17 @@ static int resolve_version(const struct gossip_quorum *quorum, const struct repl
     return REPLICA_E_INVALID;
 }
 
+static int open_snapshot(struct gossip_quorum *quorum, struct reload *reload,
+                         const struct attached_volume *attached, struct gossip_snapshot snapshot,
+                         struct gossip_update *update)
+{
+    if (!quorum_listing_admit(quorum, reload, &reload->options, &snapshot, update))
+        return 0;
+    reload->options.snapshot = snapshot.apply_seq;
+    reload->options.vector = snapshot.vector;
+    return quorum_reader_end_open_view(quorum, reload, replica_volume_map(attached->volume), update);
+}
+
 /* The batch that would have completed the newest commit was lost, so the view shows the state before that batch. */
 static int open_before_failure(struct gossip_quorum *quorum, struct reload *reload,
                                const struct attached_volume *attached, struct gossip_update *update)
@@ -200,9 +212,10 @@ static int open_before_failure(struct gossip_quorum *quorum, struct reload *relo
                                update);
         return 0;
     }
-    reload->options.snapshot = attached->before.seq;
-    reload->options.vector = attached->before.vector;
-    return quorum_reader_end_open_view(quorum, reload, replica_volume_map(attached->volume), update);
+    return open_snapshot(
+        quorum, reload, attached,
+        (struct gossip_snapshot){.apply_seq = attached->before.seq, .vector = attached->before.vector},
+        update);
 }
 
 int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
@@ -217,9 +230,9 @@ int quorum_reader_end_open(struct gossip_quorum *quorum, struct reload *reload,
         quorum_cut_begin(reload, attached, update);
         return 0;
     }
-    reload->options.snapshot = state->applied_seq;
-    reload->options.vector = state->applied;
-    return quorum_reader_end_open_view(quorum, reload, replica_volume_map(attached->volume), update);
+    return open_snapshot(quorum, reload, attached,
+                         (struct gossip_snapshot){.apply_seq = state->applied_seq, .vector = state->applied},
+                         update);
 }
 
 int quorum_reader_end_open_view(struct gossip_quorum *quorum, struct reload *reload,
@@ -302,7 +315,7 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     struct gossip_snapshot target;
     struct covers_context context = {
         .volume = attached->volume, .applied = &target.vector, .own = &reload->own};
-    const struct replica_view_info *info;
+    const struct replica_view_info *info = view == NULL ? NULL : replica_view_info(view);
     int rv;
     assert(reload->phase == RELOAD_APPLYING);
     assert(!reload->open);
@@ -310,7 +323,13 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
         quorum_reader_end_fail(quorum, reload, REPLICA_E_NOTFOUND, "the view was closed", update);
         return 0;
     }
-    if (reload->stays) {
+    if (info != NULL) {
+        quorum_reader_end_choose_target(reload, replica_volume_state(attached->volume), &info->options,
+                                        &target);
+        if (!quorum_listing_admit(quorum, reload, &info->options, &target, update))
+            return 0;
+    }
+    if (reload->stays || info == NULL) {
         gossip_update_answer(update, reload->token, 0, NULL, false);
         quorum_reader_end_remove(quorum, reload);
         return 0;
@@ -318,8 +337,6 @@ int quorum_reader_end_reload(struct gossip_quorum *quorum, struct reload *reload
     rv = quorum_purge_delays_reload(attached, view, &reload->awaits_purge);
     if (rv != 0 || reload->awaits_purge)
         return rv;
-    info = replica_view_info(view);
-    quorum_reader_end_choose_target(reload, replica_volume_state(attached->volume), &info->options, &target);
     rv = follow_tag(quorum, reload, view, target.apply_seq, update);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : 0;

@@ -1,6 +1,7 @@
 /* A commit's round of prepares: voters are asked to hold the closure, and what they answer is weighed. */
 #include "volume/quorum/group/quorum_group.h"
 
+#include "gossip/origin.h"
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
@@ -187,6 +188,9 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
     else if (code == REPLICA_E_BUSY)
         snprintf(ret_text, REASON_MAX, "the voters of \"%s\" hold too much uncommitted data; %s",
                  volume->name, outcome);
+    else if (code == REPLICA_E_READONLY && gossip_origin_is(volume))
+        snprintf(ret_text, REASON_MAX, "volume %s has an origin, so it is read-only; write to another volume",
+                 volume->name);
     else if (code == REPLICA_E_LIMIT && volume->version == 1)
         snprintf(ret_text, REASON_MAX,
                  "\"%s\" would hold more than %d files and directories, including those of its tags, the "

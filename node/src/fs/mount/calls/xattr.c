@@ -7,6 +7,7 @@
 
 #include "replica/error.h"
 #include "replica/identity.h"
+#include "replica/origin.h"
 
 #include <errno.h>
 #include <string.h>
@@ -29,7 +30,8 @@ struct search {
 static int compare(void *context, const char *name, size_t name_n, const uint8_t *value, size_t n)
 {
     struct search *search = context;
-    if (strlen(search->name) != name_n || memcmp(search->name, name, name_n) != 0)
+    if (strlen(search->name) != name_n || memcmp(search->name, name, name_n) != 0 ||
+        replica_origin_is_hidden(name, name_n))
         return 0;
     search->value = value;
     search->n = n;
@@ -113,7 +115,7 @@ static int list_xattr(void *context, const char *name, size_t name_n, const uint
 {
     (void)value;
     (void)n;
-    if (node_mounts_is_inode_xattr(name, name_n))
+    if (node_mounts_is_inode_xattr(name, name_n) || replica_origin_is_hidden(name, name_n))
         return 0;
     replica_buffer_append(context, name, name_n);
     replica_buffer_append(context, "", 1);

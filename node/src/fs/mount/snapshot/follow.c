@@ -5,6 +5,7 @@
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
+#include "replica/origin_shown.h"
 #include "replica/volume.h"
 
 #include <stdio.h>
@@ -34,10 +35,21 @@ static const struct replica_volume *volume_of(const struct node_mount *mount)
     return gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume);
 }
 
+/* A mount would warm and invalidate for a state that it cannot show. */
+static bool awaits_listing(const struct node_mount *mount, const struct replica_volume *volume)
+{
+    const uint64_t applied_seq = replica_volume_state(volume)->applied_seq;
+    const uint64_t shown_seq = replica_origin_shown_seq(volume, applied_seq);
+    return mount->options.version.kind == REPLICA_VIEW_LATEST && shown_seq != applied_seq &&
+           shown_seq <= mount->snapshot;
+}
+
 /* Commits of the catalog change nothing that a mount shows. */
 static bool is_behind(const struct node_mount *mount, const struct replica_volume *volume)
 {
-    return replica_bookkeeping_last_commit_seq(volume) > mount->snapshot || mount_reload_is_needed(mount);
+    return (replica_bookkeeping_last_commit_seq(volume) > mount->snapshot &&
+            !awaits_listing(mount, volume)) ||
+           mount_reload_is_needed(mount);
 }
 
 /* After a restart, the map is behind the view until the log has been applied again. */

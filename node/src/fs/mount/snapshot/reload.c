@@ -22,6 +22,7 @@
 #include "fs/mount/snapshot/partial.h"
 #include "replica/error.h"
 #include "replica/list.h"
+#include "replica/origin_shown.h"
 #include "replica/view_snapshot.h"
 #include "replica/volume.h"
 
@@ -324,6 +325,12 @@ static void choose_target(struct mount_reload *reload, const struct replica_volu
                                                   .vector = replica_volume_state(volume)->applied};
     else if (view != NULL && reload->target.apply_seq < mount->snapshot)
         reload->target = (struct gossip_snapshot){.apply_seq = mount->snapshot,
+                                                  .vector = replica_view_info(view)->options.vector};
+    /* A target in the middle of a refresh moves back, as in quorum_listing_admit. */
+    const uint64_t shown_seq = replica_origin_shown_seq(volume, reload->target.apply_seq);
+    if (view != NULL && mount->options.version.kind == REPLICA_VIEW_LATEST && shown_seq != 0 &&
+        shown_seq != reload->target.apply_seq)
+        reload->target = (struct gossip_snapshot){.apply_seq = shown_seq,
                                                   .vector = replica_view_info(view)->options.vector};
 }
 

@@ -431,6 +431,9 @@
     X(ORIGIN_ID_IN_ANY_VOLUME, "an ordinary volume refuses origin ids")                                      \
     X(ORIGIN_LISTED_BY_ANYONE, "only voters commit listings")                                                \
     X(ORIGIN_TAG_OF_UNLISTED, "a tag references only objects that were listed")                              \
+    X(REFRESH_JOINS_EARLIER_RUN, "a refresh gets a listing that began after its request")                    \
+    X(REFRESH_FOR_READERS, "only writers may ask for a new listing")                                         \
+    X(REFRESH_STAYS_INCOMPLETE, "a voter completes an interrupted listing unasked")                          \
     X(ORIGIN_LISTINGS_INTERLEAVE, "a listing is conditional on the one before it")                           \
     X(ORIGIN_SHOW_INCOMPLETE, "views show only complete listings")                                           \
     X(ORIGIN_SET_BY_ANYONE, "only operators add origins and trust")                                          \

@@ -26,6 +26,7 @@ struct replica_origin_object {
     char revision[REPLICA_ORIGIN_REVISION_MAX + 1];
     uint64_t size;
 };
+bool replica_origin_is_version(const char *text);
 /* Decoding refuses an invalid object. */
 void replica_origin_code_object(struct replica_codec *c, struct replica_origin_object *object);
 

@@ -21,14 +21,19 @@ static bool is_revision(const char *text)
     return text[strspn(text, "0123456789abcdef")] == '\0';
 }
 
+bool replica_origin_is_version(const char *text)
+{
+    for (const char *at = text; *at != '\0'; at++)
+        if (*at <= ' ' || *at > '~' || *at == '"')
+            return false;
+    return text[0] != '\0' && strlen(text) <= REPLICA_ORIGIN_VERSION_MAX;
+}
+
 /* The version goes into a header of a request, and the key and the revision go into its URL. */
 static bool is_valid(const struct replica_origin_object *object)
 {
     const struct replica_path key = path_of(object->key);
-    for (const char *at = object->version; *at != '\0'; at++)
-        if (*at <= ' ' || *at > '~' || *at == '"')
-            return false;
-    return object->version[0] != '\0' && is_revision(object->revision) && key.size > 0 &&
+    return replica_origin_is_version(object->version) && is_revision(object->revision) && key.size > 0 &&
            replica_path_is_canonical(key.text, key.size) && !replica_tag_has_reserved_name(key) &&
            object->size <= REPLICA_CONTENT_SIZE_MAX;
 }

@@ -71,6 +71,8 @@ int download_listing_bucket(struct download_listing *listing, const char *prefix
             request_page(listing, prefix, page.next_token, &request);
         for (size_t i = 0; rv == 0 && i < page.entries_n; i++)
             rv = visit_object(listing, prefix, &page.entries[i], visit);
+        for (size_t i = 0; i < page.unnamed_n; i++)
+            listing->skip(listing->context, page.entries[page.entries_n + i].key);
         if (page.entries_n == 0 && ++empty_pages > PAGES_MAX)
             rv = s3_error_set(&listing->error, S3_E_PROTOCOL,
                               "the server's listing of s3://%s/%s does not end", listing->bucket->name,

@@ -1,6 +1,6 @@
 /* listing: reads all pages of a prefix of a bucket, or of a commit on the Hub, for `remora import` and for origin volumes.
  *
- * The functions block the downloader's thread. They return 0, the first non-zero result of `visit`, CANCELLED if the downloader
+ * The functions block the downloader's thread. They return 0, the first non-zero result of the callbacks, CANCELLED if the downloader
  * may not wait, or another negative code with a reason in error.message. Entries are untrusted, and arrive in any order. */
 #ifndef DOWNLOAD_LISTING_H
 #define DOWNLOAD_LISTING_H
@@ -16,6 +16,7 @@ struct download_listing {
 
     struct s3_client *client; /* on the downloader's loop */
     struct s3_bucket *bucket;
+    void (*skip)(void *context, const char *key); /* Gets each key that has a NUL, percent-encoded. */
 
     const char *endpoint;
     const struct hub_repo *repo;

@@ -81,10 +81,26 @@ static int read_page_element(void *context, const char *path, const char *text)
     return 0;
 }
 
+static void set_unnamed_aside(struct s3_page *page)
+{
+    size_t kept = 0;
+    for (size_t i = 0; i < page->entries_n; i++) {
+        const struct s3_entry entry = page->entries[i];
+        if (strstr(entry.key, "%00") != NULL)
+            continue;
+        page->entries[i] = page->entries[kept];
+        page->entries[kept++] = entry;
+    }
+    page->unnamed_n = page->entries_n - kept;
+    page->entries_n = kept;
+}
+
 /* Keys are decoded last, because EncodingType may follow them, and a server that ignores it does not send it. */
 static int complete_page(struct page_reader *reader)
 {
     struct s3_page *page = &reader->page;
+    if (reader->is_encoded)
+        set_unnamed_aside(page);
     for (size_t i = 0; reader->is_encoded && i < page->entries_n; i++)
         if (http_url_decode(page->entries[i].key) != 0)
             return REPLICA_E_MALFORMED;
@@ -109,9 +125,17 @@ int s3_page_parse(const void *data, size_t n, struct s3_page *ret_page)
     return rv;
 }
 
+/* Servers differ in whether they quote an ETag in a listing, and proxies make it weak. */
+size_t s3_page_unquote_etag(const char **etag)
+{
+    *etag += strncmp(*etag, "W/", 2) == 0 ? 2 : 0;
+    *etag += **etag == '"';
+    return strcspn(*etag, "\"");
+}
+
 void s3_page_close(struct s3_page *page)
 {
-    for (size_t i = 0; i < page->entries_n; i++)
+    for (size_t i = 0; i < page->entries_n + page->unnamed_n; i++)
         free(page->entries[i].key);
     free(page->entries);
     free(page->next_token);

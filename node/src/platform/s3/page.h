@@ -20,11 +20,14 @@ struct s3_entry {
 struct s3_page {
     struct s3_entry *entries; /* in the server's order */
     size_t entries_n;
+    size_t unnamed_n; /* Further entries, whose keys have a NUL and are therefore not decoded. */
     char *next_token; /* NULL on the last page. Any page may be empty */
 };
 
 /* Errors: MALFORMED, NOMEM. */
 int s3_page_parse(const void *data, size_t n, struct s3_page *ret_page);
 void s3_page_close(struct s3_page *page);
+/* Moves *etag past its opening quote, and returns the length up to the closing one. */
+size_t s3_page_unquote_etag(const char **etag);
 
 #endif

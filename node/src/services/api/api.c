@@ -10,6 +10,7 @@
 #include "platform/process/log.h"
 #include "platform/process/unmapped.h"
 #include "services/api/job.h"
+#include "services/api/origin_refresh.h"
 #include "services/api/pin_keeper.h"
 #include "services/api/program.h"
 
@@ -18,6 +19,7 @@
 #include <fcntl.h>
 #include <limits.h>
 #include <malloc.h>
+#include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -300,8 +302,10 @@ static void on_tick(void *context)
     if (!api->accepting && api->listen_watch != NULL)
         api->accepting = node_loop_watch_change(api->listen_watch, EPOLLIN) == 0;
     background_sweep(api);
-    if (!api->stopping)
+    if (!api->stopping) {
         api_pin_keeper_look(api);
+        gossip_refresh_tick(&api->refresh, (struct gossip_time){.now_ms = now_ms, .wall_ms = node_wall_ms()});
+    }
     end_stalled(api);
     if (api->trim)
         malloc_trim(0);
@@ -338,6 +342,10 @@ int node_api_new(struct node *node, const char *socket_path, struct node_api **r
         node_api_destroy(&api);
         return code;
     }
+    api->refresh = (struct gossip_refresh){
+        .peer = node_get_peer(node), .begin = api_origin_listing_begin, .context = api};
+    randombytes_buf(&api->refresh.seed, sizeof api->refresh.seed);
+    gossip_refresh_serve(&api->refresh);
     api->accepting = true;
     api->commit_at_ms = node_now_ms() + 1000ull * node_get_config(node)->background_commit_s;
     node_loop_timer_set(api->tick, node_now_ms() + TICK_MS);
@@ -388,6 +396,7 @@ void node_api_destroy(struct node_api **api)
         free_session(session);
     }
     assert((*api)->warm_contents == 0);
+    gossip_refresh_close(&(*api)->refresh);
     background_close(*api);
     api_pin_keeper_close(*api);
     node_loop_timer_destroy(&(*api)->later);

@@ -2,6 +2,7 @@
 #ifndef NODE_API_INTERNAL_H
 #define NODE_API_INTERNAL_H
 
+#include "gossip/refresh.h"
 #include "platform/config/policy.h"
 #include "replica/list.h"
 #include "services/api/call.h"
@@ -72,9 +73,14 @@ struct node_api {
     struct replica_list errands;
     struct replica_list unpublished;
     struct replica_list keepers; /* pin_keeper.c */
+    struct gossip_refresh refresh;
     size_t warm_contents; /* that the warms of strangers have listed as missing; volume_warm.c limits them */
     size_t op_list_bytes; /* that calls have built and still hold; tree.c limits them */
 };
+
+/* call.c: a call without a client or parameters, whose task the caller starts. It owns the private view view_id. NULL: no memory. */
+struct api_call *api_call_new_internal(struct node_api *api, const struct api_method *method);
+bool api_call_is_internal(const struct api_call *call);
 
 /* socket.c: listens at api->socket_path, as api->listen_fd. Errors: those of node_api_new. */
 int api_socket_open(struct node_api *api, char **ret_message);

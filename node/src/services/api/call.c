@@ -180,7 +180,8 @@ static bool may_go_on(struct api_call *call)
 {
     size_t all = 0, of_user = 0;
     REPLICA_LIST_EACH (const struct api_call, other, &call->api->calls, link)
-        if (other->detached && !other->answered && replica_id_is_zero(&other->kept)) {
+        if (other->detached && !other->answered && replica_id_is_zero(&other->kept) &&
+            !api_call_is_internal(other)) {
             all++;
             of_user += other->uid == call->uid;
         }
@@ -595,6 +596,22 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
     else if (API_PARAMS(call, API_UINT("timeout_ms", &call->timeout_ms, UINT32_MAX)) == 0 &&
              api_program_admit_call(call) == 0)
         api_task_call(call, admit);
+}
+
+struct api_call *api_call_new_internal(struct node_api *api, const struct api_method *method)
+{
+    struct api_call *call = new_call(api, NULL, (const uint8_t *)"", 0);
+    if (call == NULL)
+        return NULL;
+    call->method = method;
+    call->uid = geteuid();
+    call->detached = true;
+    return call;
+}
+
+bool api_call_is_internal(const struct api_call *call)
+{
+    return call->message.size == 0;
 }
 
 int api_call_make(struct node_api *api, const char *method, const struct replica_id *kept,

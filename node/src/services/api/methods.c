@@ -1,5 +1,6 @@
 #include "services/api/methods.h"
 #include "services/api/audit.h"
+#include "services/api/origin_refresh.h"
 #include "services/api/view_keep.h"
 
 #include <stdlib.h>
@@ -65,6 +66,7 @@ static const struct api_method METHODS[] = {
     {"volume.unpin", api_volume_pins_remove, API_ON_VERSION, NODE_RIGHT_ALL, false, API_CHANGES,
      API_AUDIT_REFUSALS},
     {"volume.pins", api_volume_pins, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
+    {"volume.refresh", api_origin_refresh, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS, API_AUDIT_ALL},
     {"volume.evict", api_volume_evict, API_ON_VOLUME, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_REFUSALS},
     {"tag.create", api_tag_edit, API_ON_VERSION, NODE_RIGHT_WRITE, false, API_GROWS, API_AUDIT_ALL},
     {"tag.move", api_tag_edit, API_ON_VERSION, NODE_RIGHT_WRITE, false, API_GROWS, API_AUDIT_ALL},

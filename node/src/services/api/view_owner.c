@@ -73,5 +73,9 @@ bool api_view_owner_exists(const struct node_api *api, const struct replica_id *
     REPLICA_LIST_EACH (const struct api_session, session, &api->sessions, link)
         if (place_of(session, view) < session->views_n)
             return true;
+    if (api->refresh.running_n > 0)
+        REPLICA_LIST_EACH (const struct api_call, call, &api->calls, link)
+            if (api_call_is_internal(call) && replica_id_equal(&call->view_id, view))
+                return true;
     return false;
 }

@@ -2,6 +2,7 @@
 
 #include "tools/cli/audit/audit.h"
 #include "tools/cli/cluster/store.h"
+#include "tools/cli/volume/refresh.h"
 
 #define END                                                                                                  \
     {                                                                                                        \
@@ -546,6 +547,11 @@ const struct cli_verb CLI_VERBS[] = {
      "in the cluster run the same import, one downloads and the others wait for it.\n\n"
      "With --hub-cache, --delete removes only the other revisions of this repository.",
      IMPORT, 2, -1, cli_verb_import},
+    {"refresh", "VOL", "list the origin of a volume again",
+     "A voter lists the bucket or the Hub repository with its own credentials, and commits what has\n"
+     "changed. A failed listing commits nothing. Keys that cannot be files are skipped and reported.\n"
+     "Mounts show the result after `remora reload`, or at once with --follow.",
+     NULL, 1, 1, cli_verb_refresh},
     {"export", "VOL[:SUB] URL", "write files to an S3 bucket as plain objects",
      "URL is s3://BUCKET/PREFIX. A directory's files are written under PREFIX. A single file becomes the\n"
      "object PREFIX, or keeps its name if URL ends with a slash. VOL@TAG exports an earlier version.\n"

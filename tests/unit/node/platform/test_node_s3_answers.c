@@ -35,6 +35,20 @@ static void test_keys_are_decoded_only_if_the_server_encoded_them(void **state)
                     "d/");
 }
 
+static void test_a_key_with_a_nul_is_neither_truncated_nor_lost(void **state)
+{
+    struct s3_page page;
+    (void)state;
+    assert_int_equal(s3_page_parse(TEXT(PAGE(OBJECT("a%00b") OBJECT("b%2500") OBJECT("c") ENCODED)), &page),
+                     0);
+    assert_int_equal(page.entries_n, 2);
+    assert_int_equal(page.unnamed_n, 1);
+    assert_string_equal(page.entries[0].key, "b%00");
+    assert_string_equal(page.entries[1].key, "c");
+    assert_string_equal(page.entries[2].key, "a%00b");
+    s3_page_close(&page);
+}
+
 static void test_a_broken_page_is_not_taken_for_a_short_listing(void **state)
 {
     static const char *const BROKEN[] = {
@@ -45,7 +59,6 @@ static void test_a_broken_page_is_not_taken_for_a_short_listing(void **state)
         "<ListAllMyBucketsResult><IsTruncated>false</IsTruncated></ListAllMyBucketsResult>",
         "<!DOCTYPE x [<!ENTITY e 'a'>]>" PAGE(OBJECT("&e;")),
         PAGE(OBJECT("")),
-        PAGE(OBJECT("a%00b") ENCODED),
         PAGE(OBJECT("a%2") ENCODED),
         PAGE("<Contents><Key>a</Key></Contents>"),
         PAGE("<Contents><Key>a</Key><Size>-1</Size></Contents>"),
@@ -148,6 +161,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_keys_are_decoded_only_if_the_server_encoded_them),
+        cmocka_unit_test(test_a_key_with_a_nul_is_neither_truncated_nor_lost),
         cmocka_unit_test(test_a_broken_page_is_not_taken_for_a_short_listing),
         cmocka_unit_test(test_a_page_has_a_limit),
         cmocka_unit_test(test_a_batch_fails_only_for_keys_that_remain),

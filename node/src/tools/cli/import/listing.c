@@ -8,7 +8,7 @@
 
 #define REFUSALS_SHOWN 20
 
-static void refuse_name(struct import_listing *listing, const char *name, const char *reason)
+void import_listing_refuse(struct import_listing *listing, const char *name, const char *reason)
 {
     char shown[CLI_MESSAGE_MAX / 2];
     if (listing->refused++ >= REFUSALS_SHOWN)
@@ -66,14 +66,14 @@ static int add_checked(struct import_listing *listing, const char *prefix, const
     char path[REPLICA_PATH_MAX + 1];
     const size_t n = (size_t)snprintf(path, sizeof path, "%s%s", prefix, name);
     if (strlen(listing->root) + 1 + n > REPLICA_PATH_MAX)
-        refuse_name(listing, name, "would be longer than the 4096 bytes of a path");
+        import_listing_refuse(listing, name, "would be longer than the 4096 bytes of a path");
     else if (n == 0 || path[n - 1] == '/')
-        refuse_name(listing, name, "has no file name after its last slash");
+        import_listing_refuse(listing, name, "has no file name after its last slash");
     else if (!replica_path_is_canonical(path, n))
-        refuse_name(listing, name,
-                    "is not a path: a component is empty, \".\", \"..\", or longer than 255 bytes");
+        import_listing_refuse(listing, name,
+                              "is not a path: a component is empty, \".\", \"..\", or longer than 255 bytes");
     else if (cli_path_is_within(path, IMPORT_STAGE_NAME))
-        refuse_name(listing, name, "is a name that imports reserve for themselves");
+        import_listing_refuse(listing, name, "is a name that imports reserve for themselves");
     else
         return append_with_parents(listing, path, offer);
     return 0;
@@ -137,8 +137,8 @@ static void merge_equal_paths(struct import_listing *listing)
             continue;
         }
         if (directories < 2)
-            refuse_name(listing, item->path,
-                        directories == 1 ? "is both a file and a directory" : "is listed twice");
+            import_listing_refuse(listing, item->path,
+                                  directories == 1 ? "is both a file and a directory" : "is listed twice");
         free(item->path);
     }
     listing->n = kept;

@@ -66,6 +66,8 @@ int import_listing_offer(struct import_listing *listing, const struct import_off
 int import_listing_offer_single(struct import_listing *listing, struct import_offer offer);
 /* Adds a file with this text, regardless of the prefix and the patterns. */
 int import_listing_add_literal(struct import_listing *listing, const char *path, const char *text);
+/* Reports an invalid name. */
+void import_listing_refuse(struct import_listing *listing, const char *name, const char *reason);
 /* Sorts the items. Fails if a name was invalid, names collide, or nothing was selected. source is for messages. */
 int import_listing_finish(struct import_listing *listing, const char *source);
 void import_listing_close(struct import_listing *listing);

@@ -119,17 +119,9 @@ static int start_s3_request(struct import_source *source, struct import_request 
     return submit_s3((struct bucket_source *)source, request);
 }
 
-/* Servers differ in whether they quote an ETag in a listing, and proxies make it weak. */
-static size_t unquote_etag(const char **etag)
-{
-    *etag += strncmp(*etag, "W/", 2) == 0 ? 2 : 0;
-    *etag += **etag == '"';
-    return strcspn(*etag, "\"");
-}
-
 static bool are_different_etags(const char *a, const char *b)
 {
-    const size_t a_n = unquote_etag(&a), b_n = unquote_etag(&b);
+    const size_t a_n = s3_page_unquote_etag(&a), b_n = s3_page_unquote_etag(&b);
     return a_n > 0 && b_n > 0 && (a_n != b_n || strncasecmp(a, b, a_n) != 0);
 }
 
@@ -209,10 +201,17 @@ static int offer_object(void *context, const char *name, bool is_directory, cons
                                                 .scope = http_format_text(&bucket->scope)});
 }
 
+static void refuse_unnamed(void *context, const char *key)
+{
+    const struct bucket_source *bucket = context;
+    import_listing_refuse(bucket->listing, key, "has a NUL byte");
+}
+
 static int list_prefix(struct bucket_source *bucket, struct import_listing *listing)
 {
     struct download_listing pages = {.downloader = &bucket->source.downloader,
                                      .context = bucket,
+                                     .skip = refuse_unnamed,
                                      .client = bucket->client,
                                      .bucket = &bucket->bucket};
     int code = import_listing_set_root(listing, "");

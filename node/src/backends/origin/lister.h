@@ -1,0 +1,33 @@
+/* lister: reads all keys of an origin into a plan, on a thread of its own, with this node's credentials. */
+#ifndef NODE_ORIGIN_LISTER_H
+#define NODE_ORIGIN_LISTER_H
+
+#include "gossip/origin_record.h"
+#include "platform/s3/error.h"
+#include "replica/origin_plan.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+/* Caller-owned, and zeroed at first. Until is_done, the caller reads only the atomic fields. */
+struct node_origin_lister {
+    _Atomic uint64_t keys; /* that the origin has sent */
+    atomic_bool is_done;
+    int code;
+    char text[S3_MESSAGE_MAX]; /* the reason for an error, or a line for each of the first skipped keys */
+    struct replica_origin_plan plan;
+
+    /* private */
+    struct gossip_origin origin;
+    pthread_t thread;
+    bool has_thread;
+    atomic_bool is_cancelled;
+};
+
+/* The arguments are copied. A failure to start shows in `code`. */
+void node_origin_lister_start(struct node_origin_lister *lister, const struct replica_id *volume,
+                              const struct gossip_origin *origin);
+/* Cancels a running listing, which takes about a tenth of a second, and frees the plan. */
+void node_origin_lister_close(struct node_origin_lister *lister);
+
+#endif

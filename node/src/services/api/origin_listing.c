@@ -1,0 +1,169 @@
+/* One run of gossip/refresh.h, as a call that a voter makes for itself: it lists the origin, and commits the difference.
+ *
+ * The marker is read before the first key, and each commit requires that no other voter has changed it. So an older listing
+ * never replaces a newer one, and two listings never mix. */
+#include "backends/origin/lister.h"
+#include "platform/process/log.h"
+#include "services/api/api_internal.h"
+#include "services/api/origin_refresh.h"
+#include "services/api/tree.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define PART_SIZE                                                                                            \
+    (REPLICA_OPS_SIZE_MAX - REPLICA_ENTRY_SIZE_MAX) /* leaves room for the last op and the marker */
+
+struct listing {
+    struct api_tree tree; /* first */
+    struct gossip_refresh *refresh;
+    struct gossip_refresh_run *run;
+    struct node_origin_lister lister;
+    struct replica_origin_listing marker;
+    struct replica_id commit; /* the last one */
+    uint64_t commits;
+};
+
+static void free_listing(void *state)
+{
+    struct listing *listing = state;
+    node_origin_lister_close(&listing->lister);
+    api_tree_close(&listing->tree);
+    gossip_refresh_end(listing->refresh, listing->run);
+    free(listing);
+}
+
+static int read_marker(struct api_call *call)
+{
+    struct listing *listing = call->state;
+    if (api_call_view(call) == NULL || api_call_replica(call) == NULL || api_call_volume(call) == NULL)
+        return REPLICA_E_DELETED;
+    call->answer_n = 0;
+    return replica_origin_listing(replica_volume_map(api_call_replica(call)),
+                                  replica_view_info(api_call_view(call))->options.snapshot, &listing->marker);
+}
+
+/* On a worker, which also frees the plan, because that takes long. */
+static int build_part(struct api_call *call, struct replica_view *source, struct replica_view *target)
+{
+    struct listing *listing = call->state;
+    struct replica_origin_plan *plan = &listing->lister.plan;
+    int rv = listing->commits == 0 ? replica_origin_plan_compare(plan, target) : 0;
+    (void)source;
+    if (rv == 0)
+        rv = replica_origin_plan_take(plan, PART_SIZE, &listing->tree.ops);
+    if (rv != REPLICA_E_AGAIN)
+        replica_origin_plan_close(plan);
+    if (rv != 0 && rv != REPLICA_E_AGAIN)
+        return rv;
+    listing->marker.is_complete = rv == 0;
+    listing->marker.time_ms = plan->time_ms;
+    listing->marker.skipped = plan->counts.skipped;
+    strcpy(listing->marker.revision, plan->revision);
+    snprintf(listing->tree.message.text, sizeof listing->tree.message.text, "refresh%s%s%s",
+             plan->revision[0] != '\0' ? " to " : "", plan->revision, rv == 0 ? "" : " (incomplete)");
+    return replica_origin_mark(&listing->marker, &listing->tree.ops, &listing->tree.conditions);
+}
+
+static void commit_parts(struct api_call *call)
+{
+    struct listing *listing = call->state;
+    const struct gossip_peer_request reload = {.kind = GOSSIP_PEER_RELOAD, .view = call->view_id};
+    API_TASK (call) {
+        do {
+            API_AWAIT(call, api_tree_read(call, build_part));
+            if (call->code == 0)
+                API_AWAIT(call, api_task_call(call, api_tree_commit));
+            listing->commits += call->code == 0;
+            if (call->code != 0 || listing->marker.is_complete)
+                return;
+            listing->commit = API_ANSWER(call, struct gossip_committed).commit;
+            api_tree_close(&listing->tree);
+            API_AWAIT(call, api_request_await(call, &reload));
+            if (call->code == 0)
+                call->code = read_marker(call);
+            if (call->code == 0 && !replica_id_equal(&listing->marker.stamp.commit, &listing->commit))
+                call->code = REPLICA_E_CONFLICT;
+        } while (call->code == 0);
+    }
+}
+
+static void list_and_commit(struct api_call *call)
+{
+    struct listing *listing = call->state;
+    const struct gossip_volume *volume = api_call_volume(call);
+    API_TASK (call) {
+        API_AWAIT(call, api_view_owner_open(call, (struct replica_view_options){.volume = call->volume_id},
+                                            GOSSIP_RELOAD_QUORUM, &call->view_id));
+        if (call->code != 0 || (call->code = read_marker(call)) != 0 ||
+            gossip_refresh_suffices(&listing->marker, listing->run->since_ms))
+            return;
+        listing->tree.target = call->view_id;
+        node_origin_lister_start(&listing->lister, &volume->id, &volume->origin);
+        while (!listing->lister.is_done) {
+            API_AWAIT(call, api_task_sleep(call, API_ORIGIN_POLL_MS));
+            listing->run->result.keys = listing->lister.keys;
+            listing->lister.is_cancelled = volume == NULL || volume->deleted;
+        }
+        call->code = listing->lister.code == REPLICA_E_CANCELLED ? REPLICA_E_DELETED : listing->lister.code;
+        if (call->code == 0)
+            API_AWAIT(call, api_task_call(call, commit_parts));
+    }
+}
+
+/* A commit that a purge has overtaken is worth another run too. */
+static void record_outcome(struct api_call *call)
+{
+    struct listing *listing = call->state;
+    struct gossip_refresh_result *result = &listing->run->result;
+    const struct replica_origin_counts *counts = &listing->lister.plan.counts;
+    result->code =
+        call->code == REPLICA_E_EXPIRED || call->code == REPLICA_E_STALE ? REPLICA_E_CONFLICT : call->code;
+    result->commits = listing->commits;
+    result->listing = listing->marker;
+    result->counts = *counts;
+    snprintf(result->text, sizeof result->text, "%s", listing->lister.text);
+    if (call->code != 0 && (call->code != listing->lister.code || result->text[0] == '\0'))
+        node_request_reason(call->code, call->answer, call->answer_n, result->text, sizeof result->text);
+    if (call->code != 0)
+        node_log(NODE_LOG_WARNING, "refresh_failed", "volume=%s error=%s text=\"%s\"", call->volume_name,
+                 replica_error_symbol(call->code), result->text);
+    else if (result->commits > 0)
+        node_log(NODE_LOG_INFO, "refreshed",
+                 "volume=%s objects=%" PRIu64 " added=%" PRIu64 " changed=%" PRIu64 " removed=%" PRIu64
+                 " skipped=%" PRIu64,
+                 call->volume_name, counts->objects, counts->added, counts->changed, counts->removed,
+                 counts->skipped);
+}
+
+/* The sweep of background.c closes the view. */
+static void run_listing(struct api_call *call)
+{
+    API_TASK (call) {
+        API_AWAIT(call, api_task_call(call, list_and_commit));
+        record_outcome(call);
+        api_call_end(call);
+    }
+}
+
+int api_origin_listing_begin(void *context, struct gossip_refresh_run *run)
+{
+    static const struct api_method METHOD = {.name = "volume.refresh"};
+    struct node_api *api = context;
+    struct listing *listing = calloc(1, sizeof *listing);
+    struct api_call *call = listing != NULL ? api_call_new_internal(api, &METHOD) : NULL;
+    if (call == NULL) {
+        free(listing);
+        return REPLICA_E_NOMEM;
+    }
+    run->result = (struct gossip_refresh_result){.code = REPLICA_E_UNAVAILABLE,
+                                                 .text = "the voter is busy or stopping; try again"};
+    listing->refresh = &api->refresh;
+    listing->run = run;
+    call->state = listing;
+    call->free_state = free_listing;
+    call->volume_id = run->volume;
+    strcpy(call->volume_name, api_call_volume(call)->name);
+    api_task_call(call, run_listing);
+    return 0;
+}

@@ -1,0 +1,67 @@
+#include "tools/cli/volume/refresh.h"
+
+#include "replica/plural.h"
+
+/* A listing has no total, so it gets a counter in place of a bar. */
+static int show_keys(void *context, uint64_t keys, uint64_t total)
+{
+    struct cli *cli = context;
+    (void)total;
+    if (keys > 0 && cli->errors_on_terminal && !cli->quiet) {
+        cli_progress_hide(&cli->progress);
+        fprintf(stderr, "listing: %llu keys", (unsigned long long)keys);
+        cli->progress.lines = 1;
+    }
+    return cli_interrupted();
+}
+
+static void warn_of_gaps(const char *volume, const struct cli_value *answer)
+{
+    const unsigned long long more = cli_value_number(answer, "skipped") - cli_value_count(answer, "examples");
+    CLI_EACH (example, answer, "examples")
+        cli_warn("skipped a key: %s", cli_value_label(example, NULL));
+    if (more > 0)
+        cli_warn("skipped %llu more %s; the voter's log has the first 100", more,
+                 replica_plural(more, "key", "keys"));
+    if (cli_value_number(answer, "commits") > 0 && cli_value_number(answer, "objects") == 0)
+        cli_warn(
+            "volume %s has no files; check its --include, and that its URL names a prefix and not an object",
+            volume);
+}
+
+static int call_refresh(struct cli *cli, const char *volume, bool if_missing, struct cli_value **answer)
+{
+    int code = cli_connect(cli);
+    if (code != 0)
+        return code;
+    remora_on_progress(cli->remora, show_keys, cli);
+    code = cli_call_method(cli, "volume.refresh",
+                           FIELDS(field_text("name", volume), field_bool("if_missing", if_missing)), answer);
+    cli_connect_prepare(cli);
+    cli_progress_hide(&cli->progress);
+    warn_of_gaps(volume, *answer);
+    return code;
+}
+
+int cli_refresh_ensure(struct cli *cli, const char *volume)
+{
+    struct cli_value *answer = NULL;
+    const int code = call_refresh(cli, volume, true, &answer);
+    cli_value_destroy(&answer);
+    return code;
+}
+
+int cli_verb_refresh(struct cli *cli)
+{
+    struct cli_value *answer = NULL;
+    const int code = call_refresh(cli, cli->args.words[0], false, &answer);
+    const unsigned long long objects = cli_value_number(answer, "objects");
+    if (code == 0)
+        cli_say(cli, "listed %llu %s%s%s: %llu added, %llu changed, %llu removed", objects,
+                replica_plural(objects, "object", "objects"), cli_value_has(answer, "revision") ? " at " : "",
+                cli_value_label(answer, "revision"), cli_value_number(answer, "added"),
+                cli_value_number(answer, "changed"), cli_value_number(answer, "removed"));
+    cli_print_answer(cli, answer);
+    cli_value_destroy(&answer);
+    return code;
+}

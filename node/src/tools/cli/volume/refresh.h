@@ -1,0 +1,11 @@
+/* refresh: has a voter list the origin of a volume. Both functions return an exit code. */
+#ifndef CLI_REFRESH_H
+#define CLI_REFRESH_H
+
+#include "tools/cli/cli.h"
+
+int cli_verb_refresh(struct cli *cli);
+/* Waits until the volume has a complete listing. It writes only progress and warnings, to standard error. */
+int cli_refresh_ensure(struct cli *cli, const char *volume);
+
+#endif

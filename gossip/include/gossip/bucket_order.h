@@ -88,6 +88,8 @@ struct gossip_bucket_order {
     uint8_t salt[GOSSIP_BUCKET_SALT_SIZE]; /* of the digest, for one PUT only; zeros: a new one */
     bool has_data_key;                     /* from a voter; otherwise the shell uses its key file */
     uint8_t data_key[GOSSIP_BUCKET_SECRET_SIZE];
+    struct gossip_origin_order
+        *origin; /* of a FETCH from an origin (gossip/origin_order.h); otherwise NULL */
 };
 /* *order may be NULL, and becomes NULL. */
 void gossip_bucket_order_destroy(struct gossip_bucket_order **order);

@@ -97,6 +97,7 @@ void bucket_destroy(struct gossip_bucket **bucket)
     bucket_call_close(*bucket);
     bucket_remote_close(*bucket);
     free((*bucket)->volumes);
+    free((*bucket)->origin_leases);
     free(*bucket);
     *bucket = NULL;
 }

@@ -95,6 +95,7 @@ struct gossip_bucket {
     struct bucket_calls *calls;
     uint64_t next_token;
     struct bucket_remote *remote;
+    struct bucket_lease *origin_leases; /* of all origin volumes; NULL before the first */
     struct replica_list probes;
     struct bucket_recoveries *recoveries;
     struct replica_list jobs; /* bucket_job.h */

@@ -2,6 +2,7 @@
 #include "bucket/backlog/bucket_backlog.h"
 #include "bucket/owner/bucket_idle.h"
 #include "bucket/read/bucket_lease.h"
+#include "bucket/read/bucket_origin.h"
 #include "bucket/read/bucket_read.h"
 #include "bucket/write/bucket_conflicts.h"
 #include "bucket/write/bucket_early.h"
@@ -18,7 +19,8 @@ static const struct gossip_running *running_step(const struct gossip_bucket *buc
 /* A node whose store has failed gets no results of orders. */
 static bool is_readable(struct gossip_bucket *bucket, const struct replica_id *volume)
 {
-    return bucket->running->failed == 0 && bucket_find(bucket, volume) != NULL;
+    return bucket->running->failed == 0 &&
+           (bucket_find(bucket, volume) != NULL || bucket_origin_entry(bucket, volume) != NULL);
 }
 
 static const struct gossip_volume *find_entry(const struct gossip_bucket *bucket,
@@ -79,6 +81,9 @@ const struct swarm_bucket_ops bucket_interfaces_swarm = {
     .read_flush = bucket_read_flush,
     .lease_ask = bucket_lease_ask,
     .lease_read_answer = bucket_lease_read_answer,
+    .origin_trusts = bucket_origin_trusts,
+    .origin_find = bucket_origin_find,
+    .origin_read = bucket_origin_read,
 };
 
 const struct quorum_bucket_ops bucket_interfaces_quorum = {

@@ -16,6 +16,7 @@
 #include "bucket/owner/bucket_witness.h"
 #include "bucket/point/bucket_point.h"
 #include "bucket/read/bucket_lease.h"
+#include "bucket/read/bucket_origin.h"
 #include "bucket/read/bucket_read.h"
 #include "bucket/write/bucket_confirm.h"
 #include "bucket/write/bucket_conflicts.h"
@@ -417,16 +418,14 @@ void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller
 }
 
 /* Errors: those of gossip_access_check. */
-static int admit_ask(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
+static int admit_ask(const struct gossip_bucket *bucket, const struct replica_id *volume,
                      const struct gossip_principal *from, enum permission permission)
 {
-    const struct gossip_volume *entry;
     bool is_permitted;
     if (permission == IS_OPERATOR)
         return gossip_bucket_address_may_choose(from) ? 0 : REPLICA_E_DENIED;
-    entry = bucket_entry(bucket, volume);
-    is_permitted = gossip_rpc_permits(bucket->rpc, from, &entry->id, (enum gossip_rpc_permission)permission);
-    return gossip_access_check_request(bucket->control, &entry->id, &from->store, "bucket", is_permitted);
+    is_permitted = gossip_rpc_permits(bucket->rpc, from, volume, (enum gossip_rpc_permission)permission);
+    return gossip_access_check_request(bucket->control, volume, &from->store, "bucket", is_permitted);
 }
 
 static int run_method(struct gossip_bucket *bucket, const struct gossip_principal *from,
@@ -436,15 +435,17 @@ static int run_method(struct gossip_bucket *bucket, const struct gossip_principa
     struct bucket_volume *volume = bucket_find(bucket, &caller->volume);
     struct bucket_remote *remote = bucket->remote;
     struct replica_pack_reader reader;
+    const bool is_known = volume != NULL || (number == BUCKET_METHOD_LEASE &&
+                                             bucket_origin_entry(bucket, &caller->volume) != NULL);
     int rv = 0, refusal;
     if (method->permission != IS_OPERATOR &&
-        (volume == NULL || !gossip_control_has_seat(bucket->control, &volume->id, &bucket->self)))
+        (!is_known || !gossip_control_has_seat(bucket->control, &caller->volume, &bucket->self)))
         return 0;
     if (remote->working.n == WORKING_MAX || find_working(remote, caller) != NULL) {
         send_again(bucket, caller);
         return 0;
     }
-    refusal = admit_ask(bucket, volume, from, method->permission);
+    refusal = admit_ask(bucket, &caller->volume, from, method->permission);
     if (refusal == REPLICA_E_IO && number == BUCKET_METHOD_READ_URLS)
         return 0; /* The URLs cannot be audited here. Silence makes the reader ask another voter. */
     if (begin_working(remote, caller) != 0)

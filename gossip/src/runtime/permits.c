@@ -1,5 +1,7 @@
 #include "gossip/permits.h"
 
+#include "replica/mutant.h"
+
 #include <stdlib.h>
 
 struct entry {
@@ -51,6 +53,14 @@ bool gossip_permits_allow(const struct gossip_permits *permits, const struct rep
 {
     const struct entry *entry = find_permit(permits, source, content);
     return entry != NULL && replica_bases_have(&entry->permit.bases, base);
+}
+
+bool gossip_permits_supply(const struct gossip_permits *permits, const struct gossip_principal *from,
+                           const struct replica_content_id *content, struct replica_piece piece)
+{
+    return piece.kind == REPLICA_PIECE_CHUNK &&
+           (from->every_volume || find_permit(permits, &from->store, content) != NULL ||
+            REPLICA_MUTANT(ORIGIN_STORE_WITHOUT_PERMIT));
 }
 
 void gossip_permits_expire(struct gossip_permits *permits, uint64_t now_ms)

@@ -24,6 +24,7 @@ void gossip_bucket_order_destroy(struct gossip_bucket_order **order)
     replica_buffer_close(&(*order)->url);
     replica_buffer_close(&(*order)->bytes);
     free((*order)->extents);
+    free((*order)->origin);
     free(*order);
     *order = NULL;
 }

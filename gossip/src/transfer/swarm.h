@@ -163,6 +163,7 @@ struct swarm_peer {
     uint64_t dead_ms;           /* since when */
     uint32_t bad;
     uint64_t bad_until_ms;
+    struct gossip_principal *scoped; /* Its credential, if that is scoped and has mattered for an origin. */
     /* as a source */
     bool measured;
     uint32_t srtt_ms, deviation_ms, backoff;
@@ -381,6 +382,7 @@ struct swarm_fetch {
     struct swarm_large *large;    /* NULL: one chunk */
     struct swarm_tally *tally;    /* NULL: nothing to tell */
     struct swarm_import *import;  /* NULL: no location of the content is known */
+    struct swarm_origin *origin;  /* NULL: it is an ordinary content */
     struct replica_bases *bases;  /* NULL unless they are CHOSEN */
     struct replica_list requests, waiters;
     uint64_t progress_ms;

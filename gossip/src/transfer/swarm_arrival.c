@@ -5,6 +5,7 @@
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "transfer/swarm_origin.h"
 
 #include <assert.h>
 #include <string.h>
@@ -66,7 +67,7 @@ static bool scan_slice(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     struct swarm_large *large = fetch->large;
     for (uint32_t looked = 0; looked < REPLICA_PAGE_CHUNKS && large->scan < large->pages; looked++) {
         uint32_t page = large->scan++;
-        if (page == 0 && large->pages > 1)
+        if (page == 0 && large->pages > 1 && fetch->origin == NULL)
             large->root = replica_contents_has(swarm->contents, &fetch->content,
                                                (struct replica_piece){REPLICA_PIECE_ROOT, 0});
         if (replica_contents_has(swarm->contents, &fetch->content,
@@ -125,6 +126,7 @@ void swarm_arrival_restart(struct gossip_swarm *swarm, struct swarm_fetch *fetch
     memset(large->pages_have, 0, swarm_bit_words(large->pages) * sizeof(uint64_t));
     large->root = large->pages == 1;
     large->present = large->page_low = large->ids_low = 0;
+    swarm_origin_skip_ids(fetch);
     swarm_news_forget(large);
     large->follows = false;
     swarm_arrival_scan(swarm, fetch);

@@ -2,6 +2,7 @@
 
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/origin.h"
 #include "replica/span.h"
 #include "transfer/swarm_recent.h"
 
@@ -18,6 +19,12 @@
 #define GAIN_MAX          1024
 #define REFERRAL_MS       5000 /* without data from a store with the base; the chunks then travel whole */
 
+/* A permit for differences would also let its source supply the chunks of an origin content. */
+static bool is_exempt(const struct replica_content_id *content)
+{
+    return replica_origin_is(content) && !REPLICA_MUTANT(ORIGIN_DIFFERENCES);
+}
+
 static bool may_search(struct gossip_swarm *swarm, const struct replica_content_id *content)
 {
     struct swarm_differences *differences = &swarm->differences;
@@ -26,7 +33,7 @@ static bool may_search(struct gossip_swarm *swarm, const struct replica_content_
         differences->searches = 0;
     }
     if (swarm->directory.bases == NULL || content->length <= LENGTH_MIN || replica_span_is(content) ||
-        (content->length < SHORT_LENGTH && differences->searches >= SHORT_SEARCHES))
+        is_exempt(content) || (content->length < SHORT_LENGTH && differences->searches >= SHORT_SEARCHES))
         return false;
     differences->searches += content->length < SHORT_LENGTH;
     return true;
@@ -184,7 +191,7 @@ void swarm_bases_on_map(struct gossip_swarm *swarm, struct swarm_holder *holder,
                         const struct swarm_holdings *map)
 {
     struct swarm_fetch *fetch = holder->fetch;
-    if (!holder->may_read || fetch->large->failed_n == SWARM_FAILED_MAX)
+    if (!holder->may_read || is_exempt(&fetch->content) || fetch->large->failed_n == SWARM_FAILED_MAX)
         return;
     if (fetch->bases_state == SWARM_BASES_WANTED) {
         struct replica_bases suggested = map->bases;

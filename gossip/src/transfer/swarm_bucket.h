@@ -37,6 +37,7 @@ struct bucket_avoided {
 /* Downloads */
 
 struct bucket_reader;
+struct replica_origin_object;
 
 /* The caller owns it, and keeps it and its extents until `done` is invoked. A failure's reason names the bucket and the
  * object. */
@@ -113,7 +114,7 @@ struct swarm_bucket_ops {
     /* Brings the volume's catalog up to date. Errors: NOMEM. */
     int (*reload)(struct gossip_bucket *bucket, const struct replica_id *volume, uint32_t timeout_ms,
                   bucket_done_fn *done, void *context);
-    /* bucket/read/bucket_read.h and bucket/read/bucket_lease.h describe the others. */
+    /* The headers in bucket/read describe the others. */
     int (*locate)(struct gossip_bucket *bucket, struct bucket_locator *locator,
                   const struct replica_id *volume, const struct replica_content_id *content, uint32_t slot,
                   const struct bucket_avoided *avoided, struct replica_location *ret_location);
@@ -128,6 +129,12 @@ struct swarm_bucket_ops {
                      uint32_t silence_ms, bucket_done_fn *done, void *context);
     void (*lease_read_answer)(const struct bucket_answer *answer, size_t n, uint32_t most,
                               struct bucket_lease_answer *ret_answer);
+    bool (*origin_trusts)(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                          const struct gossip_principal *supplier);
+    int (*origin_find)(const struct gossip_bucket *bucket, const struct replica_id *volume,
+                       const struct replica_content_id *content, struct replica_origin_object *ret_object);
+    int (*origin_read)(struct gossip_bucket *bucket, const struct replica_origin_object *object,
+                       struct bucket_download *download);
 };
 
 #endif

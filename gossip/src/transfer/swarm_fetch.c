@@ -4,6 +4,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/span.h"
+#include "transfer/swarm_origin.h"
 #include "transfer/swarm_recent.h"
 
 #include <assert.h>
@@ -197,6 +198,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     replica_table_remove(&swarm->fetches, &fetch->node);
     swarm_report_forget(swarm, fetch);
     free(fetch->bases);
+    free(fetch->origin);
     if (fetch->large != NULL) {
         swarm->wanted_chunks -= fetch->large->chunks;
         replica_list_remove(&swarm->telling, &fetch->large->telling);
@@ -270,7 +272,7 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                                                          : event->first + event->count;
     }
     if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && !event->is_prefetch && fetch->large == NULL)
-        fetch->is_awaited = true;
+        swarm_import_await(swarm, fetch);
     if (waiter->range) {
         assert(waiter->cursor < waiter->end);
         if (!event->is_exact)
@@ -304,13 +306,21 @@ static int find_or_make(struct gossip_swarm *swarm, const struct gossip_swarm_ev
                         struct swarm_fetch **ret_fetch, bool *ret_made)
 {
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
+    struct swarm_origin *origin;
     *ret_made = fetch == NULL;
+    if (fetch == NULL && swarm->fetches.n >= GOSSIP_SWARM_FETCHES_MAX)
+        return REPLICA_E_BUSY;
+    const int rv = swarm_origin_admit(swarm, fetch, event, &origin);
+    if (rv != 0)
+        return rv;
     if (fetch == NULL) {
-        if (swarm->fetches.n >= GOSSIP_SWARM_FETCHES_MAX)
-            return REPLICA_E_BUSY;
         fetch = make_fetch(swarm, event, volume);
-        if (fetch == NULL)
+        if (fetch == NULL) {
+            free(origin);
             return REPLICA_E_NOMEM;
+        }
+        fetch->origin = origin;
+        swarm_origin_skip_ids(fetch);
     }
     *ret_fetch = fetch;
     return 0;

@@ -413,7 +413,7 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
                                         : holder->state == SWARM_PARTIAL);
     }
     /* Other receivers will not get what is missing or wrong in the bucket either. */
-    if (swarm_import_failure(fetch, &code) != NULL && code == REPLICA_E_ABSENT)
+    if (swarm_import_failure(fetch, &code) != NULL && code != REPLICA_E_UNAVAILABLE)
         hopeful = false;
     if (hopeful)
         patience_ms = swarm->options.stalled_ms;

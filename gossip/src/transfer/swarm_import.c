@@ -2,6 +2,7 @@
 #include "transfer/swarm_import_job.h"
 
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_origin.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -123,8 +124,13 @@ bool swarm_import_download(struct swarm_job *job, bucket_done_fn *done)
     job->download.extents_n = job->extents_n;
     job->download.done = done;
     job->download.context = job;
-    return swarm_import_check(
-        job->swarm, job->swarm->bucket_ops->read_start(job->swarm->imports->reader, &job->download));
+    struct gossip_swarm *swarm = job->swarm;
+    if (!replica_origin_is(&job->content))
+        return swarm_import_check(swarm,
+                                  swarm->bucket_ops->read_start(swarm->imports->reader, &job->download));
+    const struct swarm_origin *origin = swarm_fetch_find(swarm, &job->content)->origin;
+    return swarm_import_check(swarm,
+                              swarm->bucket_ops->origin_read(swarm->bucket, &origin->object, &job->download));
 }
 
 bool swarm_import_lease(struct swarm_job *job, const struct bucket_lease_request *request,
@@ -154,7 +160,8 @@ bool swarm_import_reload(struct swarm_job *job, bucket_done_fn *done)
 /* Whether a download failed for a reason that other objects share. */
 static bool is_general(int code)
 {
-    return code != REPLICA_E_NOTFOUND && code != REPLICA_E_MISMATCH;
+    return code != REPLICA_E_NOTFOUND && code != REPLICA_E_MISMATCH && code != REPLICA_E_CHANGED &&
+           code != REPLICA_E_ORIGIN;
 }
 
 static void skip_bucket(struct gossip_swarm *swarm, const struct swarm_job *job)
@@ -201,8 +208,20 @@ const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code)
 {
     if (fetch->import == NULL || fetch->import->reason == NULL)
         return NULL;
-    *ret_code = is_general(fetch->import->code) ? REPLICA_E_UNAVAILABLE : REPLICA_E_ABSENT;
+    const int code = fetch->import->code;
+    if (!is_general(code))
+        *ret_code = fetch->origin != NULL ? code : REPLICA_E_ABSENT;
+    else if (fetch->origin != NULL && code == REPLICA_E_DENIED && *ret_code != REPLICA_E_UNAVAILABLE)
+        *ret_code = REPLICA_E_ORIGIN; /* No voter is left that could relay the object later. */
+    else
+        *ret_code = REPLICA_E_UNAVAILABLE;
     return fetch->import->reason;
+}
+
+int swarm_import_refusal(const struct swarm_fetch *fetch)
+{
+    return fetch->origin != NULL && swarm_origin_is_cause(fetch->import->code) ? fetch->import->code
+                                                                               : REPLICA_E_ABSENT;
 }
 
 static int on_probed(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
@@ -212,18 +231,20 @@ static int on_probed(struct gossip_bucket *bucket, void *context, const struct b
     return swarm_import_leave(swarm);
 }
 
-/* Reads one byte of the object, without holding up any fetch. */
+/* Reads one byte of the object, or the first chunk of an origin's, without holding up any fetch. */
 static void probe(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
-                  const struct replica_id *object)
+                  const struct replica_location *location)
 {
+    const struct replica_extent first = replica_extent_part(&location->extent, location->extent.first, 1);
     struct swarm_job *job = swarm_import_new_job(swarm, fetch, SWARM_JOB_INDEXING);
     if (job == NULL)
         return;
     swarm->imports->probe_ms = swarm->now_ms + PROBE_MS;
     job->is_abandoned = true;
-    job->download.object = *object;
+    job->download.object = location->object;
     job->download.size = 1;
-    if (!swarm_import_download(job, on_probed))
+    if ((fetch->origin != NULL && !swarm_import_add_extent(job, &first)) ||
+        !swarm_import_download(job, on_probed))
         swarm_import_free_job(job);
 }
 
@@ -243,8 +264,10 @@ bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     import->fetch = fetch;
     import->began_ms = swarm->now_ms;
     import->is_skipped = replica_id_equal(&swarm->imports->failed_volume, volume) && !has_seat(swarm, volume);
-    if (import->is_skipped && swarm->now_ms >= swarm->imports->probe_ms)
-        probe(swarm, fetch, &location->object);
+    if (!swarm_origin_may_supply(swarm, volume, &fetch->content, NULL))
+        import->is_skipped = true; /* Its downloads would help no other node. */
+    else if (import->is_skipped && swarm->now_ms >= swarm->imports->probe_ms)
+        probe(swarm, fetch, location);
     import->is_active = !import->is_skipped;
     fetch->import = import;
     return true;
@@ -381,20 +404,28 @@ void swarm_import_give_up(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     swarm_holder_begin_asking(swarm, fetch, swarm->update);
 }
 
+void swarm_import_note_failure(const struct gossip_swarm *swarm, struct swarm_import *import, int code,
+                               const char *reason)
+{
+    const size_t size = strlen(reason) + 1;
+    free(import->reason);
+    import->code = code;
+    import->failed_ms = swarm->now_ms;
+    import->reason = malloc(size);
+    if (import->reason != NULL)
+        memcpy(import->reason, reason, size);
+}
+
 bool swarm_import_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, const struct replica_id *object,
                        const struct bucket_answer *answer)
 {
     struct swarm_import *import = fetch->import;
-    const size_t size = strlen(answer->reason) + 1;
     struct bucket_avoided *avoided = &import->avoided;
-    free(import->reason);
-    import->code = answer->code;
-    import->failed_ms = swarm->now_ms;
-    import->reason = malloc(size);
-    if (import->reason != NULL)
-        memcpy(import->reason, answer->reason, size);
+    swarm_import_note_failure(swarm, import, answer->code, answer->reason);
+    if (fetch->origin != NULL)
+        swarm_origin_explain(swarm, fetch);
     swarm->bucket_ops->locate_forget(&swarm->imports->locator, &fetch->content);
-    if (is_general(answer->code) ||
+    if (is_general(answer->code) || fetch->origin != NULL ||
         (avoided->n == BUCKET_LOCATE_AVOIDED_MAX && import->reloads == ATTEMPTS_MAX)) {
         swarm_import_give_up(swarm, fetch);
         return false;
@@ -438,10 +469,17 @@ static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)
     const struct gossip_volume *entry = swarm->bucket_ops->entry(swarm->bucket, &job->download.volume);
     char key[REPLICA_CATALOG_KEY_SIZE], reason[BUCKET_REASON_MAX];
     const struct bucket_answer answer = {.code = REPLICA_E_UNAVAILABLE, .reason = reason};
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &job->content);
     replica_catalog_object_key(&job->download.object, key);
-    snprintf(reason, sizeof reason,
-             "cannot read %s/%s: the bucket has sent no data for %u s, or no voter has signed its URL",
-             entry == NULL ? "" : entry->bucket.address, key, swarm->options.stalled_ms / 1000);
+    if (entry != NULL && fetch != NULL && fetch->origin != NULL)
+        snprintf(reason, sizeof reason,
+                 "cannot read %s/%.512s: the origin has sent no data for %u s, so it is unreachable or "
+                 "throttles requests",
+                 entry->origin.url, fetch->origin->object.key, swarm->options.stalled_ms / 1000);
+    else
+        snprintf(reason, sizeof reason,
+                 "cannot read %s/%s: the bucket has sent no data for %u s, or no voter has signed its URL",
+                 entry == NULL ? "" : entry->bucket.address, key, swarm->options.stalled_ms / 1000);
     job->is_abandoned = true;
     skip_bucket(swarm, job);
     if (job->is_small)
@@ -481,14 +519,16 @@ bool swarm_import_is_due(const struct gossip_swarm *swarm)
     return swarm->imports != NULL && swarm->imports->small.n > 0;
 }
 
-/* A voter does not relay for a node from which it has requested the same content, or both would wait. */
+/* A voter does not relay for a node from which it has requested the same content, or both would wait. The lessee of a
+ * small object relays too, because a BUSY for each object would keep its peers pausing. */
 bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *volume,
                          const struct replica_content_id *content, const struct replica_id *asker)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     const struct swarm_holder *holder = fetch == NULL ? NULL : swarm_holder_find(fetch, asker);
     struct replica_location location;
-    if (!open_imports(swarm, volume) || !has_seat(swarm, volume) ||
+    const bool is_lessee = replica_origin_is(content) && swarm_import_is_coming(swarm, volume, content);
+    if (!open_imports(swarm, volume) || !(has_seat(swarm, volume) || is_lessee) ||
         content->length > REPLICA_CONTENT_SIZE_MAX ||
         (holder != NULL && fetch->large == NULL && swarm_holder_is_asked(holder)))
         return false;

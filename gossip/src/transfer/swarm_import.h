@@ -19,6 +19,8 @@
 
 /* The fetch starts to ask for pieces, or searches again. True: a small content waits for the import, so no voter is asked. */
 bool swarm_import_begin(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
+/* A reader begins to wait for a small content. */
+void swarm_import_await(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Something has changed that may let a large fetch import more. */
 void swarm_import_reconsider(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Starts what is due. It runs once in each step. */
@@ -39,7 +41,9 @@ void swarm_import_close(struct gossip_swarm *swarm);
 
 /* Whether the fetch relies on the bucket for what its peers lack. fetch may be NULL. */
 bool swarm_import_is_active(const struct swarm_fetch *fetch);
-/* Why the bucket has failed, with the code for callers; NULL: it has not. The text is borrowed from the fetch. */
+/* The code with which a voter refuses the relays of a fetch whose import has failed. */
+int swarm_import_refusal(const struct swarm_fetch *fetch);
+/* Why the bucket has failed, which replaces the peers' verdict in *ret_code; NULL: it has not. The text is borrowed from the fetch. */
 const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code);
 uint64_t swarm_import_bytes_in_flight(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Whether a small content is imported instead of being requested from that holder, which is too slow. */

@@ -156,6 +156,8 @@ bool swarm_import_reload(struct swarm_job *job, bucket_done_fn *done);
 struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const struct swarm_job *job,
                                         const struct bucket_answer *answer);
 int swarm_import_leave(struct gossip_swarm *swarm);
+void swarm_import_note_failure(const struct gossip_swarm *swarm, struct swarm_import *import, int code,
+                               const char *reason);
 /* Whether reloading the replica may give the fetch a location that it lacks. This counts an attempt. */
 bool swarm_import_may_reload(struct swarm_import *import);
 

@@ -71,6 +71,24 @@ static struct swarm_job *find_block(const struct gossip_swarm *swarm, const stru
     return NULL;
 }
 
+static void move_to_front(struct swarm_job *job)
+{
+    replica_list_remove(job->link_list, &job->link);
+    replica_list_prepend(job->link_list, &job->link);
+}
+
+/* Each small object of an origin has a job of its own, so thousands of prefetched ones may be queued before this one. */
+void swarm_import_await(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    fetch->is_awaited = true;
+    if (fetch->origin != NULL && fetch->import != NULL)
+        REPLICA_LIST_EACH (struct swarm_job, job, &swarm->imports->queued, link)
+            if (fetch->timer_list == &job->fetches) {
+                move_to_front(job);
+                return;
+            }
+}
+
 static void join_job(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     const struct swarm_import *import = fetch->import;
@@ -88,11 +106,8 @@ static void join_job(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     }
     SWARM_MOVE(fetch, timer, &job->fetches);
     /* A file that is alone in its job is small, and may start while blocks wait for the window. */
-    if (job->state == SWARM_JOB_QUEUED && (fetch->is_awaited || !job->is_block)) {
-        replica_list_remove(job->link_list, &job->link);
-        job->link_list = &swarm->imports->queued;
-        replica_list_prepend(job->link_list, &job->link);
-    }
+    if (job->state == SWARM_JOB_QUEUED && (fetch->is_awaited || (!job->is_block && fetch->origin == NULL)))
+        move_to_front(job);
 }
 
 /* Lets the job's fetches choose again. */
@@ -460,8 +475,8 @@ static void choose_source(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     }
     if (is_located)
         fetch->import->location = location;
-    if (is_located && (location.extent.is_hole || location.extent.prefix.n > 0)) /* It lies in no block. */
-        fetch->import->is_alone = true;
+    if (is_located && (location.extent.is_hole || location.extent.prefix.n > 0 || fetch->origin != NULL))
+        fetch->import->is_alone = true; /* It lies in no block. */
     if (!fetch->import->is_active || !fetch->begun || swarm_import_add_writer(swarm, fetch, &location))
         swarm_holder_begin_asking(swarm, fetch, swarm->update);
     else if (!swarm_arrival_finish_if_filled(swarm, fetch, swarm->update) &&

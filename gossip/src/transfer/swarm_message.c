@@ -4,6 +4,7 @@
 
 #include "replica/error.h"
 #include "replica/span.h"
+#include "transfer/swarm_origin.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -72,6 +73,7 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
         holder->imports = (map.features & SWARM_FEATURE_IMPORTS) != 0;
         holder->may_read =
             swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
+        swarm_origin_identify(swarm, holder, from);
         swarm_bases_on_map(swarm, holder, &map);
         if (holder->refers) /* Its connection no longer counts, so another may be opened. */
             swarm_holder_ready_all(swarm, fetch);

@@ -94,6 +94,7 @@ void swarm_peer_destroy(struct gossip_swarm *swarm, struct swarm_peer *peer)
     replica_list_remove(&swarm->turns, &peer->turn);
     replica_table_remove(&swarm->peers, &peer->node);
     replica_buffer_close(&peer->cancels);
+    free(peer->scoped);
     free(peer);
 }
 

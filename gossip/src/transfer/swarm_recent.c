@@ -2,6 +2,7 @@
 
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/origin.h"
 #include "replica/scan.h"
 #include "replica/span.h"
 #include "runtime/running.h"
@@ -114,7 +115,8 @@ struct recent_file *swarm_recent_add(struct gossip_swarm *swarm, const struct re
     struct recent_file *file = swarm_recent_find(swarm, volume, content);
     if (file != NULL)
         file->is_saved = file->is_saved && is_recorded(swarm, content);
-    if (file != NULL || recent == NULL || content->length <= REPLICA_CHUNK_SIZE || replica_span_is(content))
+    if (file != NULL || recent == NULL || content->length <= REPLICA_CHUNK_SIZE || replica_span_is(content) ||
+        replica_origin_is(content))
         return file;
     if (recent->files.n == SWARM_RECENT_MAX)
         drop_oldest(recent);

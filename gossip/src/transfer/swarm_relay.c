@@ -11,6 +11,7 @@
 
 #include "replica/error.h"
 #include "runtime/own_token.h"
+#include "transfer/swarm_origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -141,9 +142,11 @@ static void end_relay(struct gossip_swarm *swarm, uint32_t slot, int code, struc
 {
     struct swarm_relay *relay = swarm->group.relays[slot];
     if (!relay->is_cancelled) {
-        const bool is_busy = code == REPLICA_E_BUSY && !relay->item.reads_through;
+        const bool is_told = !relay->item.reads_through &&
+                             (code == REPLICA_E_BUSY ||
+                              (replica_origin_is(&relay->item.content) && swarm_origin_is_cause(code)));
         relay->item.code = code == 0 ? swarm_serve_add_upload(swarm, relay->peer, &relay->item, update)
-                           : is_busy ? REPLICA_E_BUSY
+                           : is_told ? code
                                      : REPLICA_E_ABSENT;
         if (relay->item.code == 0 && relay->item.reads_through)
             swarm->group.status.relayed_bytes += size_of(&relay->item);
@@ -198,7 +201,7 @@ void swarm_relay_refuse(struct gossip_swarm *swarm, struct swarm_fetch *fetch, s
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch) {
         const uint64_t slot = waiter->token - GOSSIP_SWARM_OWN_TOKEN;
         if (slot < SWARM_RELAYS_MAX && !swarm->group.relays[slot]->item.reads_through) {
-            gossip_update_answer(update, waiter->token, REPLICA_E_ABSENT, NULL, false);
+            gossip_update_answer(update, waiter->token, swarm_import_refusal(fetch), NULL, false);
             swarm_fetch_waiter_free(swarm, waiter);
         }
     }

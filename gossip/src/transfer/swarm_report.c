@@ -201,7 +201,7 @@ void gossip_swarm_report_failure(const struct gossip_swarm *swarm, const struct 
                                  struct replica_buffer *reason)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
-    int code;
+    int code = 0;
     const char *text = fetch == NULL ? NULL : swarm_import_failure(fetch, &code);
     if (text == NULL)
         return;

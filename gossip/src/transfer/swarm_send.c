@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_origin.h"
 
 #include <assert.h>
 #include <string.h>
@@ -231,6 +232,7 @@ static size_t pack_group(struct gossip_swarm *swarm, struct swarm_peer *peer, si
             break;
         ask.runs[ask.runs_n++] = (struct swarm_run){request->kind, request->index, request->following};
     }
+    swarm_origin_permit(swarm, holder);
     if (!first->is_plain)
         swarm_bases_name(swarm, holder, &ask);
     ask.has_runs = holder->turns || holder->reads_through || ask.common.bases.n > 0;

@@ -6,6 +6,7 @@
 #include "gossip/access.h"
 #include "replica/error.h"
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,7 +23,8 @@ bool swarm_serve_is_allowed(const struct gossip_swarm *swarm, const struct gossi
                             struct gossip_update *update)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
-    if (!swarm->directory.may_read(swarm->directory.context, volume, from))
+    if (!swarm->directory.may_read(swarm->directory.context, volume, from) ||
+        !swarm_origin_may_supply(swarm, volume, content, NULL))
         return false;
     if (fetch != NULL && swarm_fetch_wants(swarm, fetch, volume))
         return true;
@@ -69,6 +71,7 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (holder == NULL)
         return false;
     swarm_peer_revive(swarm, holder->peer);
+    swarm_origin_identify(swarm, holder, from);
     holder->connected = true;
     holder->may_read =
         swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
@@ -89,6 +92,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     enum swarm_holding state = SWARM_LACKS;
     const bool imports = (features & SWARM_FEATURE_IMPORTS) != 0;
+    const bool may_supply = swarm_origin_may_supply(swarm, volume, content, from);
     if (content->length > REPLICA_CHUNK_SIZE && content->length <= REPLICA_CONTENT_SIZE_MAX &&
         swarm_serve_is_allowed(swarm, from, volume, content, update)) {
         enum replica_contents_state here = replica_contents_transfer_state(swarm->contents, content);
@@ -107,14 +111,15 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
             swarm_bases_describe(swarm, volume, &map);
         if (state != SWARM_LACKS && (features & SWARM_FEATURE_SEEKS) != 0 && !swarm->answers_batch)
             swarm_bases_suggest(swarm, volume, content, &map.bases);
-        if (state != SWARM_LACKS || imports) /* Importers meet at the voters, which may have no bytes. */
+        /* Importers meet at the voters, which may have no bytes. */
+        if (may_supply && (state != SWARM_LACKS || imports))
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
         if (state == SWARM_WHOLE && features & SWARM_FEATURE_INHERITED)
             swarm_ledger_note_inherited(swarm, content, swarm_zone_is_far(swarm, &from->store), bitmap,
                                         bitmap_n);
     }
     /* Without a place for the asker it would never hear what arrives here: it had better ask the others. */
-    if (state == SWARM_PARTIAL && fetch != NULL &&
+    if (state == SWARM_PARTIAL && fetch != NULL && may_supply &&
         !connect_back(swarm, fetch, from, volume, bitmap, bitmap_n, features, ids))
         state = SWARM_LACKS;
     map.state = state;

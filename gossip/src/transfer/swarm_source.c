@@ -5,6 +5,7 @@
 #include "replica/error.h"
 #include "replica/number.h"
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_origin.h"
 
 #define WRONG_BYTES "sends bytes that do not match their hash"
 
@@ -233,6 +234,12 @@ static void failed(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         exclude(swarm, fetch, event, asked, update);
         swarm_holder_try_next(swarm, fetch, update);
         return;
+    case REPLICA_E_DENIED: /* The chunk had no permit. */
+        if (fetch->origin != NULL)
+            swarm_holder_try_next(swarm, fetch, update);
+        else
+            swarm_source_on_unstored(swarm, fetch, event->code, update);
+        return;
     case REPLICA_E_ABSENT: /* the content, or a piece above this one, has gone */
         swarm_arrival_restart(swarm, fetch, update);
         return;
@@ -295,6 +302,7 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
             REPLICA_E_MISMATCH) /* Other errors of a piece that was not requested do not matter. */
             failed(swarm, fetch, event, false, update);
     } else {
+        swarm_origin_identify(swarm, request->holder, event->message.from);
         swarm_peer_request_release(swarm, request, false);
         failed(swarm, fetch, event, true, update);
     }
@@ -310,6 +318,7 @@ void swarm_source_on_refused(struct gossip_swarm *swarm, const struct replica_id
     if (request == NULL || item->kind == SWARM_PIECE_CONNECT)
         return;
     holder = request->holder;
+    swarm_origin_on_refused(swarm, holder, item->code);
     if (holder->is_member)
         swarm_route_on_refused(swarm, request);
     else if (item->code == REPLICA_E_BUSY)

@@ -1,6 +1,7 @@
 #include "transfer/swarm_wire.h"
 
 #include "runtime/record.h"
+#include "transfer/swarm_origin.h"
 
 #define RUN_FIELDS 5 /* of an ASK, from `following` to `urgent` */
 #define PIECE_MAX  ((uint64_t)((REPLICA_CONTENT_SIZE_MAX / REPLICA_CHUNK_SIZE) * 4 + 3))
@@ -167,7 +168,10 @@ static void code_refused(struct replica_codec *c, struct swarm_item *item)
     code_piece(c, &item->kind, &item->index);
     replica_codec_int(c, &code);
     if (replica_codec_is_decoding(c))
-        item->code = code == REPLICA_E_BUSY ? REPLICA_E_BUSY : REPLICA_E_ABSENT;
+        item->code =
+            code == REPLICA_E_BUSY || (replica_origin_is(&item->content) && swarm_origin_is_cause((int)code))
+                ? (int)code
+                : REPLICA_E_ABSENT;
     replica_codec_end(c);
 }
 

@@ -42,6 +42,11 @@ int replica_layer_next(struct replica_kv *log, const struct replica_id *after, s
 /* Whether a layer of that volume (NULL: of any) references content. One seek. */
 int replica_layer_refers(struct replica_kv *log, const struct replica_id *volume,
                          const struct replica_content_id *content, bool *ret_refers);
+/* As replica_origin_find, in the volume's layers. */
+struct replica_origin_object;
+int replica_layer_find_origin(struct replica_kv *log, const struct replica_id *volume,
+                              const struct replica_content_id *content,
+                              struct replica_origin_object *ret_object);
 /* Visits each volume of which a layer references content. A non-zero result of visit ends the walk and is returned. */
 int replica_layer_each_volume(struct replica_kv *log, const struct replica_content_id *content,
                               int (*visit)(void *context, const struct replica_id *volume), void *context);

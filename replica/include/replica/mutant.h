@@ -437,6 +437,11 @@
     X(ORIGIN_LISTINGS_INTERLEAVE, "a listing is conditional on the one before it")                           \
     X(ORIGIN_SHOW_INCOMPLETE, "views show only complete listings")                                           \
     X(ORIGIN_SET_BY_ANYONE, "only operators add origins and trust")                                          \
+    X(ORIGIN_STORE_WITHOUT_PERMIT, "origin data from a scoped peer needs a permit")                          \
+    X(ORIGIN_FETCH_IN_ANY_VOLUME, "a fetch recomputes the origin id for its volume")                         \
+    X(ORIGIN_SEND_UNVERIFIED, "a sender verifies origin data")                                               \
+    X(ORIGIN_DIFFERENCES, "origin data never travels as a difference")                                       \
+    X(ORIGIN_RELY_ON_IF_MATCH, "a response must have the listed ETag")                                       \
     X(ORIGIN_TRUST_ANY_READER, "a scoped cache supplies origin data only if it is trusted")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \

@@ -3,13 +3,14 @@
 
 #include "metadata/map/map.h"
 #include "replica/condition.h"
+#include "replica/contents_origin.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 
 #include <string.h>
 
-#define ID_MARKER    "remora orig"
-#define ID_MARKER_AT (REPLICA_HASH_SIZE - sizeof ID_MARKER)
+#define ID_MARKER    REPLICA_CONTENTS_ORIGIN_MARKER
+#define ID_MARKER_AT REPLICA_CONTENTS_ORIGIN_MARKER_AT
 
 static struct replica_path path_of(const char *text)
 {
@@ -54,7 +55,7 @@ void replica_origin_code_object(struct replica_codec *c, struct replica_origin_o
 
 bool replica_origin_is(const struct replica_content_id *id)
 {
-    return memcmp(id->root + ID_MARKER_AT, ID_MARKER, sizeof ID_MARKER) == 0;
+    return replica_contents_origin_is(id);
 }
 
 struct replica_content_id replica_origin_id(const struct replica_id *volume,

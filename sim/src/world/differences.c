@@ -1,8 +1,10 @@
 #include "world/differences.h"
 
+#include "replica/contents_origin.h"
 #include "replica/contents_reader.h"
 #include "replica/difference.h"
 #include "replica/merkle.h"
+#include "replica/origin.h"
 
 #include <stdlib.h>
 
@@ -48,6 +50,13 @@ void differences_write(struct node *node, const struct event *event, struct goss
     bool is_permitted = true;
     const uint8_t *rebuilt;
     step->bytes = event->size;
+    if (replica_origin_is(&event->content)) {
+        step->code = gossip_permits_supply(&node->permits, step->message.from, &event->content, event->piece)
+                         ? replica_contents_origin_write(node->disk.contents, &event->content, chunk.index,
+                                                         event->bytes, event->size)
+                         : REPLICA_E_DENIED;
+        return;
+    }
     if (!replica_difference_is_short(&event->content, event->piece, event->size) ||
         replica_difference_bases(event->bytes, event->size, &bases) != 0) {
         step->code = replica_contents_write(node->disk.contents, &event->content, event->piece, event->bytes,

@@ -371,6 +371,7 @@ static void piece(struct world *world, const struct event *event)
 {
     struct node *node = &world->nodes[event->node];
     struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_PIECE,
+                                     .message.from = &world->nodes[event->from].principal,
                                      .source = world->nodes[event->from].disk.store,
                                      .content = event->content,
                                      .piece = event->piece};

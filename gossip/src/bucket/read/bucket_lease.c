@@ -1,5 +1,6 @@
 #include "bucket/read/bucket_lease.h"
 
+#include "bucket/read/bucket_origin.h"
 #include "bucket/read/bucket_read.h"
 #include "replica/merkle.h"
 
@@ -208,26 +209,35 @@ static bool serves_itself(const struct gossip_bucket *bucket, const struct bucke
            replica_map_refers(bucket->map, &caller->volume, &request->content, &refers) == 0 && refers;
 }
 
+/* NULL: there is no memory. */
+static struct bucket_lease *open_table(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    if (volume != NULL && bucket_read_urls_state(volume) == NULL)
+        return NULL;
+    struct bucket_lease **leases = volume != NULL ? &volume->reads->leases : &bucket->origin_leases;
+    if (*leases == NULL)
+        *leases = bucket_lease_new_table();
+    return *leases;
+}
+
+/* A node that may not supply an origin's chunks gets an empty answer, so it downloads without making others wait. */
 int bucket_lease_serve(struct gossip_bucket *bucket, struct bucket_volume *volume,
                        const struct bucket_caller *caller, const struct gossip_principal *from,
                        struct replica_pack_reader *payload)
 {
-    struct bucket_reads *reads = bucket_read_urls_state(volume);
+    const uint64_t salt = volume == NULL ? hash_id(&caller->volume) : 0;
+    const struct bucket_tracker tracker = {open_table(bucket, volume), bucket->member,
+                                           hash_zone(bucket, &caller->store) ^ salt, bucket->time.now_ms};
     struct bucket_lease_request request = {.units_n = 0};
     struct bucket_lease_answer answer = {.n = 0};
-    (void)from;
     if (REPLICA_READ(payload, code_request, &request) != 0)
         return REPLICA_E_MALFORMED;
-    if (reads != NULL && reads->leases == NULL)
-        reads->leases = bucket_lease_new_table();
-    if (reads == NULL || reads->leases == NULL)
+    if (tracker.leases == NULL)
         return REPLICA_E_NOMEM;
     if (serves_itself(bucket, caller, &request))
         (void)refer(&answer, &bucket->self);
-    else
-        bucket_lease_decide(&(struct bucket_tracker){reads->leases, bucket->member,
-                                                     hash_zone(bucket, &caller->store), bucket->time.now_ms},
-                            &request, &caller->store, &answer);
+    else if (volume != NULL || bucket_origin_trusts(bucket, &caller->volume, from))
+        bucket_lease_decide(&tracker, &request, &caller->store, &answer);
     BUCKET_ANSWER(bucket, caller, code_answer, &answer);
     return 0;
 }

@@ -2,7 +2,9 @@
  * never change, and the caller drops the list when an object has failed. */
 #include "bucket/read/bucket_read.h"
 
+#include "bucket/read/bucket_origin.h"
 #include "replica/merkle.h"
+#include "replica/origin.h"
 #include "volume/quorum/partial/quorum_partial.h"
 
 #include <stdlib.h>
@@ -106,6 +108,8 @@ int bucket_locate(struct gossip_bucket *bucket, struct bucket_locator *locator,
     struct bucket_located *cached = find_cached(locator, volume, content), *scratch = &locator->scratch;
     const struct replica_volume *replica;
     int rv;
+    if (replica_origin_is(content))
+        return bucket_origin_locate(bucket, volume, content, ret_location);
     if (found == NULL)
         return REPLICA_E_NOTFOUND;
     replica = bucket_replica(bucket, found);

@@ -8,6 +8,8 @@
  * piece on, before the order fails. The other pieces are stored in either case. */
 #include "backends/bucket/task.h"
 
+#include "backends/bucket/origin.h"
+#include "replica/contents_origin.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -156,13 +158,26 @@ static struct replica_extent slot_at(const struct download *download, struct slo
     return replica_extent_part(extent, extent->first + cursor.slot, 1);
 }
 
+/* The index of an ordinary bucket's object may name any content, so only an order to an origin is trusted. */
+static int write_piece(const struct node_bucket_task *task, const struct replica_content_id *content,
+                       struct replica_piece piece, const void *bytes, size_t n)
+{
+    struct replica_contents *contents = task->orders->host.contents;
+    if (!replica_origin_is(content))
+        return replica_contents_write(contents, content, piece, bytes, n);
+    return task->order->origin != NULL
+               ? replica_contents_origin_write(contents, content, piece.index, bytes, n)
+               : REPLICA_E_MISMATCH;
+}
+
 /* Nobody else would end a content that is begun here. What has arrived stays, and further pieces can be added. */
-static int write_to_absent(struct replica_contents *contents, const struct replica_content_id *content,
+static int write_to_absent(const struct node_bucket_task *task, const struct replica_content_id *content,
                            struct replica_piece piece, const void *bytes, size_t n)
 {
+    struct replica_contents *contents = task->orders->host.contents;
     int rv = replica_contents_begin(contents, content);
     if (rv == 0)
-        rv = replica_contents_write(contents, content, piece, bytes, n);
+        rv = write_piece(task, content, piece, bytes, n);
     replica_contents_end(contents, content);
     return rv;
 }
@@ -175,9 +190,9 @@ static void store_piece(struct download *download, struct slot_cursor cursor, co
         .extent = cursor.extent, .piece = replica_extent_piece(slot.content.length, slot.first), .bytes = n};
     int rv;
     if (replica_contents_state(contents, &slot.content) == REPLICA_CONTENTS_ABSENT)
-        rv = write_to_absent(contents, &slot.content, run.piece, bytes, n);
+        rv = write_to_absent(download->task, &slot.content, run.piece, bytes, n);
     else if (!replica_contents_has(contents, &slot.content, run.piece))
-        rv = replica_contents_write(contents, &slot.content, run.piece, bytes, n);
+        rv = write_piece(download->task, &slot.content, run.piece, bytes, n);
     else
         return;
     if (rv == 0) {
@@ -295,7 +310,7 @@ static void range_received(struct node_bucket_task *task);
 static void request_range(struct node_bucket_task *task)
 {
     static const struct node_bucket_receiver RECEIVER = {remaining_range, receive_bytes, range_received};
-    node_bucket_receive(task, &RECEIVER);
+    (task->order->origin != NULL ? node_bucket_origin_receive : node_bucket_receive)(task, &RECEIVER);
 }
 
 static void range_received(struct node_bucket_task *task)
@@ -323,7 +338,7 @@ static uint64_t drop_overlaps(struct gossip_bucket_order *order)
     size_t n = 0;
     for (size_t i = 0; i < order->extents_n; i++) {
         const struct replica_extent extent = order->extents[i];
-        assert(replica_extent_is_sound(&extent));
+        assert(order->origin != NULL || replica_extent_is_sound(&extent));
         if (extent.is_hole || extent.offset >= end) {
             order->extents[n++] = extent;
             end = extent.is_hole ? end : extent.offset + replica_extent_size(&extent);

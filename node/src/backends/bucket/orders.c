@@ -1,5 +1,6 @@
 #include "backends/bucket/task.h"
 
+#include "backends/bucket/origin.h"
 #include "platform/http/format.h"
 #include "platform/process/resources.h"
 #include "replica/error.h"
@@ -59,18 +60,21 @@ static void load_settings(struct node_job *job)
         http_client_preload();
 }
 
+void node_bucket_orders_tune(const struct node_bucket_orders *orders, struct http_options *http)
+{
+    http->connections = 2 * orders->host.transfers + SPARE_CONNECTIONS;
+    http->threads = (unsigned)node_resources_clamp(node_resources_cpus(), THREADS_MIN, THREADS_MAX);
+    http->stall_ms = http->retry_ms = OUTAGE_MS;
+}
+
 static void start_client(struct node_job *job)
 {
     struct node_bucket_orders *orders = (struct node_bucket_orders *)job;
-    const unsigned threads = (unsigned)node_resources_clamp(node_resources_cpus(), THREADS_MIN, THREADS_MAX);
+    node_bucket_orders_tune(orders, &orders->settings.http);
     /* An upload begins with a burst of digests. One core stays free to send the objects whose digests are ready. */
-    const unsigned hashers = threads - 1;
+    const unsigned hashers = orders->settings.http.threads - 1;
     struct s3_error *error = &orders->start_error;
-    struct http_options *http = &orders->settings.http;
     orders->is_starting = false;
-    http->connections = 2 * orders->host.transfers + SPARE_CONNECTIONS;
-    http->threads = threads;
-    http->stall_ms = http->retry_ms = OUTAGE_MS;
     if (error->cause == S3_OK && orders->hashers == NULL &&
         node_workers_new(orders->host.loop, "bucket-hasher", hashers, &orders->hashers) != 0)
         s3_error_no_memory(error);
@@ -175,6 +179,10 @@ int node_bucket_orders_begin(struct node_bucket_orders *orders, struct gossip_bu
     task->orders = orders;
     task->order = order;
     replica_list_append(&orders->tasks, &task->link);
+    if (order->origin != NULL) {
+        node_bucket_download_begin(task);
+        return 0;
+    }
     locate_object(task);
     find_secret(task);
     if (task->code != 0)
@@ -224,6 +232,7 @@ void node_bucket_orders_destroy(struct node_bucket_orders **orders)
         usleep(DRAIN_US);
     }
     s3_client_destroy(&gone->client);
+    node_bucket_origin_trim(gone, 0);
     node_workers_destroy(&gone->hashers);
     run_only_posts(gone->host.loop); /* for a renewal of the credentials that was under way */
     REPLICA_LIST_EACH (struct node_bucket_site, site, &gone->sites, link)

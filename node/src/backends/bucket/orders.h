@@ -6,6 +6,7 @@
  *   upload.c    DIGEST and PUT, whose body (body.h) is read from the store of contents
  *   download.c  FETCH, whose pieces are written to the store
  *   receive.c   the request of a GET or FETCH
+ *   origin.h    that request, if it goes to the origin of a volume
  *   keys.c      the keys of encrypted buckets, for encryptor.c and decryptor.c
  *   ledger.c    counters and log events
  *
@@ -26,6 +27,7 @@ struct node_bucket_orders_host {
     struct replica_contents *contents;
     struct node_workers *movers; /* for short jobs on the store */
     unsigned transfers;          /* uploads, and downloads, that the core has in flight */
+    bool is_data_plain;          /* Origins are then refused. */
     void *context;
     /* A PIECE or BUCKET event for the peer. needs_sync: contents have been filled. */
     void (*report)(void *context, struct gossip_peer_event *event, bool needs_sync);

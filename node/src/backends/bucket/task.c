@@ -1,5 +1,6 @@
 #include "backends/bucket/task.h"
 
+#include "gossip/origin_order.h"
 #include "platform/http/format.h"
 #include "replica/error.h"
 
@@ -57,7 +58,7 @@ void node_bucket_task_send(struct node_bucket_task *task, node_bucket_step_fn *n
 {
     task->next = next;
     task->request.done = request_ended;
-    s3_client_submit(task->orders->client, &task->request);
+    s3_client_submit(task->site->client != NULL ? task->site->client : task->orders->client, &task->request);
     if (atomic_load(&task->is_cancelled))
         s3_client_cancel(&task->request);
 }
@@ -75,7 +76,8 @@ void node_bucket_task_fail(struct node_bucket_task *task, int code, enum s3_caus
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     task->code = code;
-    s3_error_set(&task->error, cause, "%s/%s: %s", task->order->bucket, task->order->key, text);
+    s3_error_set(&task->error, cause, "%s/%.512s: %s", task->order->bucket,
+                 task->order->origin != NULL ? task->order->origin->object.key : task->order->key, text);
 }
 
 void node_bucket_task_fail_locally(struct node_bucket_task *task, int code)

@@ -16,6 +16,7 @@ typedef void node_bucket_step_fn(struct node_bucket_task *task);
 struct node_bucket_site {
     struct replica_link link;
     struct s3_bucket bucket;
+    struct s3_client *client; /* of an origin; NULL: the one that all other buckets share */
     bool is_probing;
     bool has_answered;                 /* a signed request, so its region is known */
     struct s3_negotiation negotiation; /* Hashers read it. */
@@ -36,6 +37,7 @@ struct node_bucket_orders {
     struct s3_settings settings; /* The job `start` writes these two. */
     struct s3_error start_error;
     struct replica_list sites; /* at most one for each bucket that the registry has named */
+    struct replica_list origins; /* origin.h; the least recently used one first */
     struct node_bucket_ledger ledger;
     struct node_key_file keys;
 };
@@ -63,6 +65,7 @@ struct node_bucket_task {
     void *state;                      /* of upload.c, download.c or binding.c */
     struct node_bucket_secret secret; /* if the object is encrypted */
     const struct node_bucket_receiver *receiver;
+    struct node_bucket_origin_read *origin; /* during the request to an origin */
     struct node_bucket_decryptor *decryptor;
 
     int code;
@@ -93,6 +96,8 @@ void node_bucket_receive(struct node_bucket_task *task, const struct node_bucket
 /* What decryption has found wrong with the response, as static text; NULL: nothing. */
 const char *node_bucket_receive_fault(const struct node_bucket_task *task);
 
+/* Sets the connections, threads and timeouts of a client. */
+void node_bucket_orders_tune(const struct node_bucket_orders *orders, struct http_options *http);
 /* Begins the parked tasks of a site again, or all of them if site is NULL. If error is not NULL, they fail with it. */
 void node_bucket_orders_unpark(struct node_bucket_orders *orders, const struct node_bucket_site *site,
                                const struct s3_error *error);

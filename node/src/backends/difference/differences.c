@@ -5,6 +5,7 @@
 #include "gossip/permits.h"
 #include "platform/process/loop.h"
 #include "replica/contents_derived.h"
+#include "replica/contents_origin.h"
 #include "replica/difference.h"
 #include "replica/merkle.h"
 #include "replica/number.h"
@@ -324,6 +325,18 @@ static int rebuild(struct node_differences *differences, struct replica_contents
     return_coder(differences, coder);
     difference_readers_close(&readers);
     return rv == REPLICA_E_MISMATCH ? REPLICA_E_STALE : rv;
+}
+
+int node_differences_write_origin(struct node_differences *differences, struct replica_contents *contents,
+                                  const struct gossip_principal *from,
+                                  const struct node_differences_piece *piece)
+{
+    pthread_mutex_lock(&differences->lock);
+    const bool is_trusted = gossip_permits_supply(&differences->permits, from, &piece->content, piece->piece);
+    pthread_mutex_unlock(&differences->lock);
+    return is_trusted ? replica_contents_origin_write(contents, &piece->content, piece->piece.index,
+                                                      piece->bytes, piece->n)
+                      : REPLICA_E_DENIED;
 }
 
 int node_differences_write(struct node_differences *differences, struct replica_contents *contents,

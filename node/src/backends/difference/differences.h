@@ -45,5 +45,10 @@ struct node_differences_piece {
  * those of replica_contents_write. */
 int node_differences_write(struct node_differences *differences, struct replica_contents *contents,
                            const struct node_differences_piece *piece);
+/* The same for a piece of an origin content, which is never a difference. Errors: DENIED (gossip_permits_supply), those of
+ * replica_contents_origin_write. */
+int node_differences_write_origin(struct node_differences *differences, struct replica_contents *contents,
+                                  const struct gossip_principal *from,
+                                  const struct node_differences_piece *piece);
 
 #endif

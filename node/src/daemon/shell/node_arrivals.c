@@ -6,6 +6,8 @@
  * On both channels, a chunk may arrive as a difference, and a slow disk slows the sender down. */
 #include "daemon/shell/node_pieces.h"
 
+#include "replica/origin.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,7 +18,7 @@
 struct arrival {
     struct node_job job;
     struct node *node;
-    struct replica_id source;
+    struct gossip_principal from;
     struct replica_content_id content;
     struct replica_piece piece;
     uint32_t following;
@@ -41,11 +43,22 @@ static struct arrival *new_arrival(struct node *node, const struct gossip_princi
     struct arrival *arrival = malloc(sizeof *arrival);
     if (arrival == NULL)
         return NULL;
-    *arrival = (struct arrival){.node = node, .source = from->store};
+    *arrival = (struct arrival){.node = node, .from = *from};
     if (node_pieces_read_head(head, &arrival->content, &arrival->piece) == 0)
         return arrival;
     free(arrival);
     return NULL;
+}
+
+/* On an unencrypted connection, nothing proves who has sent a chunk of an origin content. */
+static int write_piece(struct node *node, const struct gossip_principal *from,
+                       const struct node_differences_piece *piece)
+{
+    if (!replica_origin_is(&piece->content))
+        return node_differences_write(node->differences, node->store->contents, piece);
+    return node->config->data_plain
+               ? REPLICA_E_ORIGIN
+               : node_differences_write_origin(node->differences, node->store->contents, from, piece);
 }
 
 static void set_result(struct arrival *arrival, int code)
@@ -59,7 +72,8 @@ static void tell_peer(void *context)
 {
     struct arrival *arrival = context;
     struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_PIECE,
-                                      .source = arrival->source,
+                                      .message.from = &arrival->from,
+                                      .source = arrival->from.store,
                                       .content = arrival->content,
                                       .piece = arrival->piece,
                                       .following = arrival->following,
@@ -103,10 +117,9 @@ static void copy_written(struct node_job *job)
 static void write_copy(struct node_job *job)
 {
     struct arrival *arrival = (struct arrival *)job;
-    const struct node_differences_piece piece = {arrival->source, arrival->content, arrival->piece,
+    const struct node_differences_piece piece = {arrival->from.store, arrival->content, arrival->piece,
                                                  arrival->bytes, arrival->size};
-    set_result(arrival,
-               node_differences_write(arrival->node->differences, arrival->node->store->contents, &piece));
+    set_result(arrival, write_piece(arrival->node, &arrival->from, &piece));
     free(arrival->bytes);
     arrival->bytes = NULL;
     refund(arrival->node, arrival->size);
@@ -164,7 +177,7 @@ int node_arrivals_write(void *context, const struct gossip_principal *from,
         if (service->hooks->take_piece(self, from, head, n))
             return REPLICA_E_AGAIN; /* There is nothing to report. */
     rv = node_pieces_read_head(head, &piece.content, &piece.piece);
-    return rv != 0 ? rv : node_differences_write(node->differences, node->store->contents, &piece);
+    return rv != 0 ? rv : write_piece(node, from, &piece);
 }
 
 void node_arrivals_report(void *context, const struct gossip_principal *from, struct node_turn *turn,

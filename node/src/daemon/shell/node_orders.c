@@ -24,6 +24,7 @@ static int create_orders(struct node *node)
                                                  .contents = node->store->contents,
                                                  .movers = node->movers,
                                                  .transfers = node->config->bucket.requests,
+                                                 .is_data_plain = node->config->data_plain,
                                                  .context = node,
                                                  .report = report_event,
                                                  .fetch_base = fetch_base};

@@ -18,6 +18,7 @@
 #include "replica/contents_files.h"
 #include "replica/contents_reader.h"
 #include "replica/list.h"
+#include "replica/origin.h"
 
 #include <assert.h>
 #include <stddef.h>
@@ -444,11 +445,13 @@ static int encode_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret
     return rv;
 }
 
-/* After any error, the verified read determines what is wrong. */
+/* After any error, the verified read determines what is wrong. The receiver cannot verify the chunk of an origin content. */
 static int load_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n)
 {
     struct upload *upload = upload_of(parcel);
-    return read_unverified(upload, bytes, ret_n) == 0 ? 0 : read_verified(upload, bytes, ret_n);
+    return !replica_origin_is(&upload->order.content) && read_unverified(upload, bytes, ret_n) == 0
+               ? 0
+               : read_verified(upload, bytes, ret_n);
 }
 
 static int open_parcel(struct node_parcel *parcel, int *ret_fd, uint64_t *ret_offset, size_t *ret_n)
@@ -503,7 +506,10 @@ static bool use_bulk_channel(struct upload *upload)
 static void proceed(struct upload *upload)
 {
     struct node *node = upload->node;
-    if (node->ending || has_expired(upload)) {
+    if (node->config->data_plain && replica_origin_is(&upload->order.content)) {
+        upload->code = REPLICA_E_ORIGIN;
+        post(upload, finish);
+    } else if (node->ending || has_expired(upload)) {
         upload->code = node->ending ? REPLICA_E_CANCELLED : REPLICA_E_BUSY;
         finish(upload);
     } else if (replica_id_equal(&upload->order.to, &node->store->id)) {

@@ -189,10 +189,11 @@ static void finish(struct node_file_fetch *fetch, int code)
 {
     struct node_file_fetching *fetching = fetch->fetching;
     struct replica_buffer reason = fetch->reason;
-    const bool has_reason = reason.size > 0 && (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE);
+    const bool is_remote = code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE ||
+                           code == REPLICA_E_CHANGED || code == REPLICA_E_ORIGIN;
+    const bool has_reason = reason.size > 0 && is_remote;
     assert(fetching != NULL && fetching->fetch == fetch);
-    if (fetch->has_content &&
-        (code == REPLICA_E_ABSENT || code == REPLICA_E_UNAVAILABLE || code == REPLICA_E_IO))
+    if (fetch->has_content && (is_remote || code == REPLICA_E_IO))
         log_failure(fetch, code);
     replica_buffer_init(&fetch->reason);
     if (code != 0 || !fetching->keeps)

@@ -8,6 +8,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -84,7 +85,8 @@ int node_file_grow_prove(struct node_file *longer, const struct replica_blob *pr
     struct file_version *version = files_version(longer);
     int rv = 0;
     assert(prefix->kind != REPLICA_BLOB_DRAFT);
-    if (version->source == FILE_DRAFT || version->size <= size)
+    if (version->source == FILE_DRAFT || version->size <= size ||
+        (version->source == FILE_CONTENT && replica_origin_is(replica_contents_reader_id(version->reader))))
         rv = REPLICA_E_MISMATCH;
     else if (size > 0)
         rv = compare_prefix(version, prefix, size);

@@ -77,6 +77,7 @@ struct http_request {
     /* Requests sink.size (> 0) bytes from range_offset on, and accepts nothing else, except fewer at the end. */
     bool is_ranged;
     uint64_t range_offset;
+    bool accepts_gzip; /* The body may have that encoding. */
     /* Redirects of a GET or HEAD to follow; with 0, the redirect is the response. Once a redirect leaves the origin,
      * none of `headers` is sent. A redirect from https to http fails. */
     unsigned redirects_max;

@@ -192,7 +192,7 @@ static void add_headers(struct http_transfer *transfer)
 {
     const struct http_request *request = transfer->request;
     add_header(transfer, "Host", transfer->url.authority); /* exactly what a signature covers */
-    add_header(transfer, "Accept-Encoding", "identity");
+    add_header(transfer, "Accept-Encoding", request->accepts_gzip ? "gzip" : "identity");
     /* Asking first costs a round trip. But a server that refuses an upload may reset the connection before its
      * response is read, so a retry asks. An empty value removes libcurl's own header. */
     add_header(transfer, "Expect", request->attempts > 1 && request->source.size > 0 ? "100-continue" : "");

@@ -79,6 +79,7 @@ struct s3_request {
     struct http_data data; /* the body of a PUT, or the space for a GET; a longer object fails */
     bool is_ranged;        /* get data.size (> 0) bytes from offset on */
     uint64_t offset;
+    bool accepts_gzip;              /* The server must not decompress the object. */
     const char *if_match;           /* an ETag: fail with CHANGED if the object has another one */
     const struct s3_digest *digest; /* of data; a PUT computes it if it is NULL */
     bool may_omit_sha256; /* Otherwise a presigned PUT requires the SHA-256, whatever the digest has. */

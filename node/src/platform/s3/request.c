@@ -314,6 +314,7 @@ static void set_bodies(struct s3_request *request)
     } else if (request->operation == S3_GET) {
         http->sink = request->data;
         http->is_ranged = request->is_ranged;
+        http->accepts_gzip = request->accepts_gzip;
         http->range_offset = request->offset;
     } else if (internal->is_head_by_get) {
         http->sink = (struct http_data){.kind = HTTP_DATA_MEMORY, .memory = &internal->first_byte, .size = 1};

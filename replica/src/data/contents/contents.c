@@ -2,6 +2,7 @@
 #include "replica/contents.h"
 
 #include "data/contents/contents_tree.h"
+#include "replica/contents_origin.h"
 #include "replica/contents_wipe.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
@@ -104,6 +105,8 @@ int replica_contents_write(struct replica_contents *contents, const struct repli
     size_t size;
     if (!contents_tree_shape(id, piece, &size))
         return REPLICA_E_INVALID;
+    if (replica_contents_origin_is(id))
+        return REPLICA_E_DENIED;
     if (n != size)
         return REPLICA_E_MISMATCH;
     return piece_ops(contents, id)->write(contents, id, piece, data, n);
@@ -139,6 +142,8 @@ int replica_contents_read_piece(struct replica_contents *contents, const struct 
                                 struct replica_piece piece, struct replica_buffer *ret_data)
 {
     replica_buffer_clear(ret_data);
+    if (piece.kind != REPLICA_PIECE_CHUNK && replica_contents_origin_is(id))
+        return REPLICA_E_ABSENT;
     return piece_ops(contents, id)->read_piece(contents, id, piece, ret_data);
 }
 

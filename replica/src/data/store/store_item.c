@@ -2,6 +2,8 @@
  * likewise, so opening a large content costs one record. */
 #include "data/store/store.h"
 
+#include "replica/contents_origin.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -164,7 +166,7 @@ int store_item_add_page(struct store *store, struct store_item *item, uint32_t i
 
 static int load_page(struct store *store, struct store_item *item, uint32_t index)
 {
-    const bool is_single = item->id.length <= REPLICA_CHUNK_SIZE;
+    const bool is_single = item->id.length <= REPLICA_CHUNK_SIZE && !replica_contents_origin_is(&item->id);
     struct store_page *page = NULL;
     int rv = is_single
                  ? 0

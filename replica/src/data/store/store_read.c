@@ -2,6 +2,9 @@
  * asks for that. Only a whole content whose file is untouched is read without any check. */
 #include "data/store/store.h"
 
+#include "replica/contents_origin.h"
+#include "replica/mutant.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -152,7 +155,8 @@ int store_read(struct replica_contents *contents, const struct replica_content_i
     int rv = store_item_enter(store, id, &item);
     if (rv != 0)
         return rv == REPLICA_E_TOOBIG ? REPLICA_E_ABSENT : rv;
-    rv = store_read_range(store, item, offset, data, n, true);
+    rv = store_read_range(store, item, offset, data, n,
+                          !(REPLICA_MUTANT(ORIGIN_SEND_UNVERIFIED) && replica_contents_origin_is(id)));
     store_item_leave(store, item);
     if (rv == 0)
         *ret_n = n;

@@ -2,6 +2,7 @@
  * batch, so the maps, the files and the totals always agree after a crash. */
 #include "data/store/store.h"
 
+#include "replica/contents_origin.h"
 #include "replica/pack.h"
 #include "replica/sketch.h"
 
@@ -355,6 +356,15 @@ int store_record_each_use(struct store *store, store_record_use_visit *visit, vo
     return replica_scan_end(&scan);
 }
 
+/* An origin content of one chunk has a record of that chunk's id, because its root is not that id. */
+static bool has_ids(const struct replica_content_id *id, struct replica_piece piece, size_t *ret_size)
+{
+    if (contents_tree_shape(id, piece, ret_size))
+        return true;
+    *ret_size = REPLICA_HASH_SIZE;
+    return replica_contents_origin_is(id) && piece.kind == REPLICA_PIECE_PAGE && piece.index == 0;
+}
+
 int store_record_read_ids(struct store *store, const struct replica_content_id *id,
                           struct replica_piece piece)
 {
@@ -363,7 +373,7 @@ int store_record_read_ids(struct store *store, const struct replica_content_id *
     const int rv = store_record_get(store, &key);
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? REPLICA_E_ABSENT : rv;
-    return contents_tree_shape(id, piece, &size) && store->value.size == size ? 0 : REPLICA_E_CORRUPT;
+    return has_ids(id, piece, &size) && store->value.size == size ? 0 : REPLICA_E_CORRUPT;
 }
 
 void store_record_put_ids(struct store *store, const struct replica_content_id *id,
@@ -371,7 +381,7 @@ void store_record_put_ids(struct store *store, const struct replica_content_id *
 {
     const struct store_key key = store_record_ids_key(id, piece);
     size_t size;
-    if (!contents_tree_shape(id, piece, &size))
+    if (!has_ids(id, piece, &size))
         return;
     if (ids != NULL)
         replica_kv_batch_put(&store->batch, key.bytes, key.n, ids, size);
@@ -404,6 +414,9 @@ static void save_page(struct store *store, const struct store_item *item, uint32
         pack_head(&store->value, &item->head);
     if (page != NULL) {
         pack_runs(&store->value, page);
+        if (replica_contents_origin_is(&item->id) && (page->is_changed || !item->is_recorded))
+            store_record_put_ids(store, &item->id, (struct replica_piece){REPLICA_PIECE_PAGE, index},
+                                 page->ids);
         page->is_changed = false;
     }
     put_value(store, &key);

@@ -2,6 +2,7 @@
 #include "metadata/cut/layer.h"
 
 #include "replica/error.h"
+#include "replica/origin.h"
 
 #include <string.h>
 
@@ -39,6 +40,43 @@ int replica_layer_each_volume(struct replica_kv *log, const struct replica_conte
                               int (*visit)(void *context, const struct replica_id *volume), void *context)
 {
     return map_reference_owners(log, 'Z', content, visit, context);
+}
+
+/* reference: the key of a record Z, from its volume on. Returns 1 if its version has the content's object. */
+static int read_origin(struct replica_kv *log, const uint8_t *reference, size_t n,
+                       const struct replica_content_id *content, struct replica_origin_object *ret_object)
+{
+    struct replica_version version = {0};
+    struct replica_id volume, view;
+    struct map_key key;
+    if (n > 2 * REPLICA_ID_SIZE + MAP_TARGET_MAX + 1)
+        return REPLICA_E_CORRUPT;
+    memcpy(volume.bytes, reference, REPLICA_ID_SIZE);
+    memcpy(view.bytes, reference + n - REPLICA_ID_SIZE, REPLICA_ID_SIZE);
+    layer_key(&view, "e", 1, &key);
+    map_key_append(&key, reference, n - REPLICA_ID_SIZE);
+    struct replica_scan scan = MAP_SCAN(log, key, 0);
+    while (replica_scan_next(&scan))
+        if ((scan.rv = map_version_decode(scan.value, scan.value_n, &version)) == 0)
+            scan.rv = replica_origin_object_of(&volume, &version.entry, ret_object) &&
+                      replica_content_id_equal(&version.entry.blob.content, content);
+    replica_version_close(&version);
+    return replica_scan_end(&scan);
+}
+
+int replica_layer_find_origin(struct replica_kv *log, const struct replica_id *volume,
+                              const struct replica_content_id *content,
+                              struct replica_origin_object *ret_object)
+{
+    uint8_t prefix[1 + REPLICA_CONTENT_ID_SIZE + REPLICA_ID_SIZE] = {'Z'};
+    replica_content_id_encode(content, prefix + 1);
+    memcpy(prefix + 1 + REPLICA_CONTENT_ID_SIZE, volume->bytes, REPLICA_ID_SIZE);
+    struct replica_scan scan = REPLICA_SCAN(log, prefix, sizeof prefix, .rest_min = REPLICA_ID_SIZE);
+    while (replica_scan_next(&scan))
+        scan.rv =
+            read_origin(log, scan.rest - REPLICA_ID_SIZE, scan.rest_n + REPLICA_ID_SIZE, content, ret_object);
+    const int rv = replica_scan_end(&scan);
+    return rv > 0 ? 0 : rv == 0 ? REPLICA_E_NOTFOUND : rv;
 }
 
 int replica_layer_next(struct replica_kv *log, const struct replica_id *after, struct replica_id *ret_view)

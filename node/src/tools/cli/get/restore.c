@@ -2,6 +2,7 @@
 
 #include "backends/store/fscrypt.h"
 #include "replica/contents_files.h"
+#include "replica/contents_origin.h"
 #include "tools/cli/get/copy.h"
 #include "tools/cli/get/metadata.h"
 #include "tools/cli/paths/held.h"
@@ -96,12 +97,22 @@ static int on_copied(void *context, uint64_t done)
     return cli_interrupted();
 }
 
+static bool is_from_origin(const struct remora_entry *entry)
+{
+    static const uint8_t MARKER[] = REPLICA_CONTENTS_ORIGIN_MARKER;
+    char marker[2 * sizeof MARKER + 1];
+    replica_hex_format(MARKER, sizeof MARKER, marker);
+    return entry->content[0] != '\0' &&
+           strcmp(entry->content + 2 * REPLICA_CONTENTS_ORIGIN_MARKER_AT, marker) == 0;
+}
+
 static int fill_file(struct cli_restore *restore, const struct source *from, int to,
                      const struct remora_entry *entry, const char *shown)
 {
-    /* A checksum costs next to nothing. Drafts are not named by their bytes. */
-    bool sums = from->checksum != 0 && !from->doubted;
-    bool hashes = !sums && (restore->verify || from->doubted) && entry->content[0] != '\0';
+    /* A checksum costs next to nothing. Drafts and the files of an origin are not named by their bytes. */
+    const bool has_hash = entry->content[0] != '\0' && !is_from_origin(entry);
+    bool sums = from->checksum != 0 && (!from->doubted || !has_hash);
+    bool hashes = !sums && (restore->verify || from->doubted) && has_hash;
     char content[CLI_CONTENT_TEXT];
     uint64_t checksum;
     struct stat info;
@@ -111,6 +122,8 @@ static int fill_file(struct cli_restore *restore, const struct source *from, int
     if ((uint64_t)info.st_size != entry->size)
         return cli_fail(CLI_FAILED, "%s: the node returned %lld bytes, not %llu", shown,
                         (long long)info.st_size, (unsigned long long)entry->size);
+    if (restore->verify && !sums && !from->doubted && is_from_origin(entry))
+        return DAMAGED; /* Only the node has the hashes to check it. */
     cloned = cli_copy_clone(from->fd, to);
     if (cloned && !(restore->verify && (sums || hashes)))
         return 0;

@@ -1,0 +1,125 @@
+#include "transfer/swarm_origin.h"
+
+#include "replica/mutant.h"
+#include "transfer/swarm_import_job.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+int swarm_origin_admit(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                       const struct gossip_swarm_event *want, struct swarm_origin **ret_origin)
+{
+    *ret_origin = NULL;
+    if (!replica_origin_is(&want->content))
+        return 0;
+    if (fetch != NULL)
+        return replica_id_equal(swarm_import_volume(swarm, fetch), &want->volume) ? 0 : REPLICA_E_ABSENT;
+    struct swarm_origin *origin = calloc(1, sizeof *origin);
+    if (origin == NULL)
+        return REPLICA_E_NOMEM;
+    const int rv = swarm->bucket == NULL ? REPLICA_E_NOTFOUND
+                                         : swarm->bucket_ops->origin_find(swarm->bucket, &want->volume,
+                                                                          &want->content, &origin->object);
+    if (!swarm_import_check(swarm, rv) && !REPLICA_MUTANT(ORIGIN_FETCH_IN_ANY_VOLUME)) {
+        free(origin);
+        return REPLICA_E_ABSENT;
+    }
+    *ret_origin = origin;
+    return 0;
+}
+
+void swarm_origin_skip_ids(struct swarm_fetch *fetch)
+{
+    struct swarm_large *large = fetch->large;
+    if (fetch->origin == NULL || large == NULL)
+        return;
+    large->root = true;
+    for (large->ids_low = 0; large->ids_low < large->pages; large->ids_low++)
+        swarm_bit_set(large->pages_have, large->ids_low, true);
+}
+
+/* Trust */
+
+bool swarm_origin_may_supply(const struct gossip_swarm *swarm, const struct replica_id *volume,
+                             const struct replica_content_id *content,
+                             const struct gossip_principal *supplier)
+{
+    return !replica_origin_is(content) ||
+           (swarm->bucket != NULL && swarm->bucket_ops->origin_trusts(swarm->bucket, volume, supplier));
+}
+
+static bool is_trusted(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
+                       const struct gossip_principal *supplier)
+{
+    return swarm_origin_may_supply(swarm, swarm_import_volume(swarm, fetch), &fetch->content, supplier);
+}
+
+void swarm_origin_identify(struct gossip_swarm *swarm, struct swarm_holder *holder,
+                           const struct gossip_principal *from)
+{
+    struct swarm_peer *peer = holder->peer;
+    if (holder->fetch->origin == NULL || from == NULL || from->every_volume)
+        return;
+    if (peer->scoped == NULL && (peer->scoped = malloc(sizeof *from)) == NULL)
+        swarm->no_memory = true;
+    else
+        *peer->scoped = *from;
+    if (!is_trusted(swarm, holder->fetch, from))
+        holder->state = SWARM_BAD;
+}
+
+void swarm_origin_permit(struct gossip_swarm *swarm, const struct swarm_holder *holder)
+{
+    const struct swarm_fetch *fetch = holder->fetch;
+    if (fetch->origin != NULL && holder->peer->scoped != NULL &&
+        is_trusted(swarm, fetch, holder->peer->scoped))
+        gossip_update_permit(
+            swarm->update, &(struct gossip_permit){.source = holder->peer->store, .content = fetch->content});
+}
+
+/* Failures of relays */
+
+static const char *describe_cause(int code)
+{
+    switch (code) {
+    case REPLICA_E_CHANGED:
+        return "the object was changed or deleted after it was listed; run `remora refresh`, and reload";
+    case REPLICA_E_ORIGIN:
+        return "the object is archived, or the origin does not send it as it is stored; the voters' logs "
+               "have details";
+    case REPLICA_E_DENIED:
+        return "the voters' credentials lack the permission or have expired; their logs have details";
+    case REPLICA_E_UNAVAILABLE:
+        return "the origin is unreachable for the voters, or throttles them; their logs have details";
+    default:
+        return NULL;
+    }
+}
+
+bool swarm_origin_is_cause(int code)
+{
+    return describe_cause(code) != NULL;
+}
+
+void swarm_origin_explain(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    const struct gossip_volume *entry =
+        swarm->bucket_ops->entry(swarm->bucket, swarm_import_volume(swarm, fetch));
+    const int code = fetch->origin->relay_code, own = fetch->import->code;
+    char reason[BUCKET_REASON_MAX];
+    if (entry == NULL || code == 0 || code == own || own == REPLICA_E_CHANGED || own == REPLICA_E_ORIGIN)
+        return;
+    snprintf(reason, sizeof reason, "cannot read %s/%.512s: %s", entry->origin.url, fetch->origin->object.key,
+             describe_cause(code));
+    swarm_import_note_failure(swarm, fetch->import, code, reason);
+}
+
+void swarm_origin_on_refused(struct gossip_swarm *swarm, const struct swarm_holder *holder, int code)
+{
+    struct swarm_fetch *fetch = holder->fetch;
+    if (fetch->origin == NULL || fetch->import == NULL || !swarm_origin_is_cause(code) ||
+        !gossip_control_has_seat(swarm->control, swarm_import_volume(swarm, fetch), &holder->peer->store))
+        return;
+    fetch->origin->relay_code = code;
+    swarm_origin_explain(swarm, fetch);
+}

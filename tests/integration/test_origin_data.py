@@ -1,0 +1,345 @@
+"""The data of origin volumes: who downloads it, which responses are accepted, and how a read fails."""
+import concurrent.futures
+import errno
+import gzip
+import hashlib
+import json
+import os
+import random
+import unittest
+import urllib.parse
+
+import damage
+import http_servers
+import remora
+from disks import REFUSED
+from origins import TOKEN, OriginCluster
+
+MIB = 1 << 20
+needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE", "1") == "1" and not REFUSED and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
+noise = random.Random(1).randbytes
+
+
+class Huge:
+    """An object of 10 GiB that takes no memory."""
+
+    def __len__(self):
+        return 10 << 30
+
+    def __getitem__(self, part):
+        return b"x" * (part.stop - part.start)
+
+
+def etag_of(data):
+    return '"%s"' % ("huge" if isinstance(data, Huge) else hashlib.md5(data).hexdigest())
+
+
+def refusal(status, code):
+    return status, {}, f"<Error><Code>{code}</Code></Error>".encode()
+
+
+class Bucket(http_servers.Mock):
+    """A private bucket that ignores If-Match. fault(request, response) may replace the response to a GET of an object."""
+
+    def __init__(self):
+        super().__init__(self.answer)
+        self.objects, self.sizes, self.fault = {}, [], None
+
+    def put(self, key, data):
+        self.objects[key] = data, etag_of(data)
+
+    def answer(self, request):
+        url = urllib.parse.urlsplit(request.target)
+        if "Authorization" not in request.headers:
+            return refusal(403, "AccessDenied")
+        if "list-type" in url.query:
+            return self.list(dict(urllib.parse.parse_qsl(url.query)))
+        response = self.get(urllib.parse.unquote(url.path).removeprefix("/bucket/"), request.headers["Range"])
+        return self.fault(request, response) if self.fault else response
+
+    def list(self, query):
+        rows = [f"<Contents><Key>{key}</Key><Size>{len(data)}</Size><ETag>{etag}</ETag><LastModified>2026-01-01T00:00:00.000Z</LastModified></Contents>"
+                for key, (data, etag) in sorted(self.objects.items()) if key.startswith(query["prefix"]) and key > query.get("start-after", "")]
+        return 200, {}, f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(rows)}</ListBucketResult>".encode()
+
+    def get(self, key, wanted):
+        if key not in self.objects:
+            return refusal(404, "NoSuchKey")
+        data, etag = self.objects[key]
+        first, last = map(int, wanted.removeprefix("bytes=").split("-"))
+        end = min(last + 1, len(data))
+        if first >= end:
+            return refusal(416, "InvalidRange")
+        self.sizes.append(end - first)
+        return 206, {"ETag": etag, "Content-Range": f"bytes {first}-{end - 1}/{len(data)}"}, data[first:end]
+
+
+class Case(unittest.TestCase):
+    """Each test has a volume of its own in a cluster with one voter."""
+    arguments = ()
+
+    @classmethod
+    def setUpClass(cls):
+        cls.bucket = cls.enterClassContext(Bucket())
+        cls.cluster = cls.enterClassContext(OriginCluster(1, cls.arguments, endpoint=cls.bucket.url))
+        cls.voter = cls.cluster[1]
+
+    def setUp(self):
+        self.volume = "v" + hashlib.md5(self.id().encode()).hexdigest()[:8]
+        self.bucket.fault, self.bucket.sizes = None, []
+
+    def put(self, files):
+        for name, data in files.items():
+            self.bucket.put(f"{self.volume}/{name}", data)
+
+    def create(self, **files):
+        self.put(files)
+        self.cluster.create(self.volume)
+        return files
+
+    def check(self, node, files):
+        with node.api() as api:
+            view = api.view(self.volume, read_only=True)
+            for name, data in files.items():
+                self.assertTrue(api.read(view, name) == data, f"{node.name}: {name}")
+
+    def fails(self, node, name, symbol, cause, offset=0):
+        with node.api() as api, self.assertRaises(remora.ApiError) as caught:
+            api.call("fs.read", view=api.view(self.volume, read_only=True), path=name, offset=offset, length=1)
+        self.assertEqual(caught.exception.symbol, symbol, caught.exception)
+        self.assertRegex(str(caught.exception), f"//.*{self.volume}/{name}: .*{cause}")
+
+    def copies(self, files):
+        return sum(self.bucket.sizes) / sum(map(len, files.values()))
+
+    def mount(self, node):
+        at = os.path.join(self.cluster.directory, self.volume)
+        os.mkdir(at)
+        node.cli("mount", self.volume, at)
+        self.addCleanup(node.cli, "umount", at)
+        return at
+
+
+class OneNode(Case):
+    def test_cached_files_outlast_the_origin_and_a_restart(self):
+        files = self.create(empty=b"", byte=b"1", small=noise(100000), zeros=bytes(MIB), large=noise(5 * MIB + 1) + bytes(2 * MIB))
+        self.check(self.voter, files)
+        self.assertEqual(self.copies(files), 1)
+        self.assertEqual(self.bucket.requests[-1].headers["If-Match"], etag_of(files["large"]))
+        self.bucket.fault = lambda *_: b""
+        self.voter.stop()
+        self.voter.start().wait_cluster()
+        self.check(self.voter, files)
+
+    def test_get_replaces_damaged_data(self):
+        files = self.create(small=noise(1000), medium=noise(200000), large=noise(2 * MIB))
+        self.voter.cli("warm", self.volume)
+        self.voter.stop()
+        for data in files.values():
+            damage.rot(self.voter, data)
+        self.voter.start().wait_cluster()
+        self.voter.cli("get", self.volume, "/", target := os.path.join(self.cluster.directory, self.volume))
+        for name, data in files.items():
+            with open(os.path.join(target, name), "rb") as file:
+                self.assertTrue(file.read() == data, name)
+
+    def test_another_version_is_never_stored(self):
+        files = self.create(small=noise(1000), large=noise(3 * MIB), longer=noise(10), shorter=noise(3 * MIB), deleted=b"1")
+        self.put({"small": noise(1000), "large": noise(3 * MIB), "longer": noise(11), "shorter": b"1"})
+        del self.bucket.objects[f"{self.volume}/deleted"]
+        for name, data in files.items():
+            self.fails(self.voter, name, "CHANGED", "deleted" if name == "deleted" else "changed", offset=len(data) - 1)
+        self.put(files)
+        self.check(self.voter, files)
+
+    def test_a_response_must_prove_its_version_and_range(self):
+        files = self.create(a=noise(1000))
+        etag, wrong = etag_of(files["a"]), noise(1000)
+        for symbol, response in [("ORIGIN", (206, {"Content-Range": "bytes 0-999/1000"}, wrong)),
+                                 ("ORIGIN", (206, {"ETag": "W/" + etag, "Content-Range": "bytes 0-999/1000"}, wrong)),
+                                 ("ORIGIN", (206, {"ETag": etag, "Content-Range": "bytes 0-999/*"}, wrong)),
+                                 ("ORIGIN", (206, {"ETag": etag, "Content-Range": "bytes 1-999/1000"}, wrong[1:])),
+                                 ("ORIGIN", (200, {"ETag": etag}, wrong * 2)),
+                                 ("CHANGED", (206, {"ETag": etag, "Content-Range": "bytes 0-999/1001"}, wrong))]:
+            self.bucket.fault = lambda *_, response=response: response
+            self.fails(self.voter, "a", symbol, "")
+        self.bucket.fault = None
+        self.check(self.voter, files)
+
+    def test_a_resumed_download_checks_the_version_again(self):
+        self.create(a=noise(1000))
+
+        def cut_and_overwrite(_, response):
+            self.bucket.fault = None
+            self.put({"a": noise(1000)})
+            headers = "".join(f"{name}: {value}\r\n" for name, value in response[1].items())
+            return f"HTTP/1.1 206 OK\r\nContent-Length: 1000\r\n{headers}\r\n".encode() + response[2][:500]
+
+        self.bucket.fault = cut_and_overwrite
+        self.fails(self.voter, "a", "CHANGED", "changed")
+
+    def test_an_encoded_object_has_its_stored_bytes(self):
+        plain = noise(MIB).hex().encode()
+        files = self.create(a=gzip.compress(plain, 1))
+        self.bucket.fault = lambda request, response: ((206, {**response[1], "Content-Encoding": "gzip"}, response[2])
+                                                       if "gzip" in request.headers["Accept-Encoding"] else (200, {"ETag": "W/" + response[1]["ETag"]}, plain))
+        self.check(self.voter, files)
+
+    @needs_fuse
+    def test_a_mount_reads_only_the_tail_and_reports_a_change(self):
+        self.create(huge=Huge(), changed=b"1")
+        at = self.mount(self.voter)
+        with open(f"{at}/huge", "rb") as file:
+            file.seek(-65536, os.SEEK_END)
+            self.assertEqual(file.read(), b"x" * 65536)
+        self.put({"changed": b"2"})
+        with self.assertRaises(OSError) as caught, open(f"{at}/changed", "rb") as file:
+            file.read()
+        self.assertEqual(caught.exception.errno, errno.ESTALE)
+        self.assertIn(f"s3://bucket/{self.volume}/changed: the object was changed", self.voter.tail())
+        self.assertLessEqual(sum(self.bucket.sizes), 8 * MIB)
+
+    def test_small_files_are_prefetched(self):
+        files = self.create(**{f"d/{i}": noise(5000) for i in range(150)})
+        self.check(self.voter, dict(list(files.items())[::2]))
+        remora.wait_for("the others are downloaded once", lambda: self.copies(files) == 1)
+
+    def test_the_hub_is_read_at_the_listed_commit(self):
+        hub, name = self.cluster.hub, f"owner/{self.volume}"
+        files = {"a b/config.json": b"{}", "model.bin": noise(10 * MIB)}
+        hub.publish(name, {**files, "denied": b"1"}, gated=True, tokens=(TOKEN,))
+        self.cluster.create(self.volume, url=f"hf://{name}")
+        hub.publish(name, {"a b/config.json": b"[]"})
+        self.check(self.voter, files)  # The CDN refuses a request that has the token.
+        self.assertEqual({request.method for request in hub.requests if "model.bin" in request.target}, {"HEAD"})
+        self.assertEqual(hub.sent["model.bin"], 10 * MIB)
+        for signs in (hub.signs, lambda request: request.method, lambda request: (request.method, request.headers["Range"])):
+            hub.signs, sent = signs, hub.sent["model.bin"]
+            hub.expire_urls()
+            remora.wait_for("it is downloaded again", lambda sent=sent: (self.voter.cli("evict", self.volume), self.check(self.voter, files)) and hub.sent["model.bin"] > sent)
+        hub.repositories[name].tokens = ()
+        self.fails(self.voter, "denied", "ORIGIN", "HF_TOKEN")
+
+
+class Fleet(Case):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.caches = [cls.cluster.add_cache(f"c{i}", credentials=True) for i in range(2)]
+        cls.keyless = cls.cluster.add_cache("keyless")
+
+    def create(self, **files):
+        return super().create(**files or {"small": noise(100000), "large": noise(6 * MIB)})
+
+    def add_cache(self, name, *arguments, **options):
+        node = self.cluster.add_cache(name, *arguments, **options)
+        self.addCleanup(node.stop)
+        return node
+
+    def test_peers_supply_an_overwritten_version(self):
+        files = self.create()
+        self.check(self.caches[0], files)
+        self.put(dict.fromkeys(files, b"new"))
+        for node in (self.caches[1], self.keyless, self.voter):
+            self.check(node, files)
+
+    @remora.full("a busy machine makes nodes take leases over")
+    def test_concurrent_readers_download_once(self):
+        files = self.create(large=noise(48 * MIB), **{f"d/{i}": noise(100000) for i in range(300)})
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            list(pool.map(lambda node: self.check(node, files), (*self.caches, self.keyless, self.voter)))
+        self.assertLessEqual(self.copies(files), 1.1)
+
+    def test_a_node_with_another_endpoint_uses_the_relay(self):
+        files = self.create()
+        with Bucket() as other:
+            node = self.cluster.add("elsewhere")
+            node.environment = {**self.cluster.environment(), "AWS_ENDPOINT_URL": other.url}
+            self.addCleanup(node.stop)
+            node.start().wait_cluster()
+            self.check(node, files)
+            self.assertEqual(other.requests, [])
+
+    def test_failures_name_their_cause_also_through_the_relay(self):
+        files = self.create()
+        for status, code, symbol, cause in [(412, "PreconditionFailed", "CHANGED", "changed"), (403, "InvalidObjectState", "ORIGIN", "archived"),
+                                            (403, "AccessDenied", "ORIGIN", "permission"), (400, "ExpiredToken", "ORIGIN", "expired")]:
+            self.bucket.fault = lambda *_, response=refusal(status, code): response
+            for node in (self.keyless, self.voter):
+                for name in files:
+                    with self.subTest(code=code, node=node.name, name=name):
+                        self.fails(node, name, symbol, cause)
+        self.bucket.fault = None
+        self.check(self.keyless, files)
+
+    @remora.full("it waits for retries and timeouts")
+    def test_throttling_and_silence_name_their_cause(self):
+        files = self.create()
+        for response in (refusal(503, "SlowDown"), None):
+            self.bucket.fault = lambda *_, response=response: response
+            self.fails(self.voter, "small", "UNAVAILABLE", "(SlowDown|throttles|no data|timed out)")
+            self.fails(self.keyless, "large", "UNAVAILABLE", "throttles")
+        self.bucket.fault = None
+        self.check(self.keyless, files)
+
+    def test_damage_does_not_spread(self):
+        files = self.create()
+        self.caches[0].cli("warm", self.volume)
+        for data in files.values():
+            damage.rot(self.caches[0], data)
+        self.check(self.caches[1], files)
+
+    def test_a_scoped_cache_supplies_only_while_it_is_trusted(self):
+        first, second, third = ({f"{i}/small": noise(100000), f"{i}/large": noise(2 * MIB)} for i in range(3))
+        self.create(**first, **second, **third)
+        key = os.path.join(self.cluster.directory, "scoped.key")
+        remora.run("keygen", key, "--from", self.cluster.key, "--role", "cache", "--volume", self.volume + ":ro", check=True)
+        scoped = self.add_cache("scoped", key=key, credentials=True)
+        credential = json.loads(remora.run("key", "list", key, "--json", check=True).stdout)[-1]["id"]
+
+        def set_trust(option):
+            self.voter.cli("volume", "set", self.volume, option, credential)
+            for node in (scoped, self.caches[0]):
+                remora.wait_for("the node knows", lambda node=node: (credential.encode() in node.cli("volume", "info", self.volume, "--json").stdout) == (option == "--trust"))
+
+        self.check(scoped, first)
+        self.assertTrue(damage.holds(self.voter, first["0/small"]), "the voter has relayed it")
+        set_trust("--trust")
+        self.check(scoped, second | third)
+        self.put(dict.fromkeys(second | third, b"new"))
+        self.check(self.caches[0], second)
+        set_trust("--distrust")
+        for name in third:
+            self.fails(self.caches[0], name, "CHANGED", "changed")
+
+    @remora.full("a busy machine makes members fall back to the origin")
+    def test_a_cache_group_keeps_one_copy(self):
+        files = self.create(large=noise(32 * MIB), **{f"{i}/small": noise(50000) for i in range(20)})
+        members = [self.add_cache(f"m{i}", "--cache-group", "g", credentials=True) for i in range(3)]
+        for node in members:
+            remora.wait_for("the members meet", lambda node=node: node.cli("cluster", "members").stdout.count(b"cache-group=g") == 3)
+            node.cli("log", self.volume)
+        self.check(members[0], files)
+        members[0].cli("evict", self.volume)
+        self.check(members[1], files)
+        self.assertLess(self.copies(files), 1.9)
+
+
+class SmallCache(Case):
+    def test_a_file_passes_through_a_smaller_cache(self):
+        files = self.create(large=noise(40 * MIB))
+        self.check(self.cluster.add_cache("small", "--cache-size", "16M", credentials=True), files)
+
+
+class Plain(Case):
+    def test_unencrypted_connections_are_refused(self):
+        self.create(a=b"1")
+        self.voter.stop()
+        self.voter.environment["REMORA_DATA_PLAIN"] = "1"
+        self.voter.start().wait_cluster()
+        self.assertIn(b"--data-plain", self.voter.cli("cat", self.volume, "a", check=None).stderr)
+        self.assertEqual(self.bucket.sizes, [])
+
+
+if __name__ == "__main__":
+    unittest.main()

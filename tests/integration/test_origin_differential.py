@@ -1,0 +1,123 @@
+"""Objects on MinIO are overwritten, deleted and added at random, while nodes refresh, read and evict.
+
+A read must return the version that its view lists, or fail with CHANGED and the key. It may fail only if that version is gone.
+Two versions of a key often have the same size, so that only the ETag tells them apart.
+
+    REMORA_DIFFERENTIAL_SECONDS=120  runs for that long in all, with a fresh seed unless REMORA_SEED is set"""
+import collections
+import functools
+import os
+import random
+import threading
+import time
+import unittest
+
+import buckets
+import remora
+from origins import OriginCluster
+
+MIB = 1 << 20
+SIZES = {"tiny": 9, "d/small": 70000, "d/a b+%é": 300000, "chunk": MIB, "d/e/two": MIB + 9, "large": 6 * MIB + 100}
+SECONDS = float(os.environ.get("REMORA_DIFFERENTIAL_SECONDS", 0))
+SEED = int(os.environ.get("REMORA_SEED", random.randrange(1 << 30) if SECONDS else 1))
+OUTCOMES_MIN = remora.scale(8, 30)  # of each kind
+
+
+class Model:
+    """The bucket does not change during a refresh, so the model knows each listing. The size of the object `listing` is its number."""
+
+    def __init__(self, cluster):
+        self.cluster, self.random = cluster, random.Random(SEED)
+        self.current, self.listings = {}, []  # A version is (seed, size).
+        self.outcomes, self.lock = collections.Counter(), threading.Lock()
+
+    @staticmethod
+    @functools.lru_cache(32)
+    def data(version):
+        return random.Random(version[0]).randbytes(version[1])
+
+    def change(self):
+        name = self.random.choice(list(SIZES))
+        size = self.random.choice([SIZES[name]] * 4 + [0, SIZES[name] + 1, SIZES[name] // 2 + 8, None])
+        version = None if size is None else (self.random.random(), size)
+        self.current[name] = version
+        self.cluster.put({f"v/{name}": version and self.data(version)})
+
+    def note_listing(self):
+        self.cluster.put({"v/listing": bytes(len(self.listings))})
+        self.listings.append(dict(self.current))
+
+    def refresh(self):
+        self.note_listing()
+        self.cluster.refresh("v", self.random.choice(self.cluster.nodes))
+
+    def read(self, api, view, name, version, draw):
+        for _ in range(3):
+            offset, length = draw.choice([0, draw.randrange(SIZES[name])]), draw.choice([4096, MIB])
+            try:
+                found = api.call("fs.read", view=view, path=name, offset=offset, length=length)["data"]
+            except remora.ApiError as error:
+                if version is None and error.symbol == "NOTFOUND":
+                    return "absent"
+                assert error.symbol == "CHANGED" and f"s3://bucket/v/{name}: " in str(error), f"seed {SEED}: {error}"
+                assert self.current[name] != version, f"seed {SEED}: the version still exists: {error}"
+                return "failed"
+            assert found == self.data(version)[offset:offset + length], f"seed {SEED}: {name} has other bytes at {offset}"
+        return "read"
+
+    def read_listing(self, node, draw):
+        with node.api() as api:
+            view = api.view("v", read_only=True)
+            listing = self.listings[api.call("fs.stat", view=view, path="listing")["size"]]
+            for name in draw.sample(list(SIZES), len(SIZES)):
+                outcome = self.read(api, view, name, listing.get(name), draw)
+                with self.lock:
+                    self.outcomes[outcome] += 1
+
+    def keep_reading(self, node, stop):
+        draw = random.Random(f"{SEED} {node.name}")
+        while not stop.is_set():
+            self.read_listing(node, draw)
+            if draw.random() < 0.5:
+                node.cli("evict", "v")
+
+
+class Differential(unittest.TestCase):
+    def compare(self, cluster, *options):
+        cluster.add_cache("direct", credentials=True)
+        cluster.add_cache("keyless")
+        model = Model(cluster)
+        for _ in range(10):
+            model.change()
+        model.note_listing()
+        cluster.create("v", *options)
+        end = time.monotonic() + SECONDS / 5
+        with remora.Threads(*[functools.partial(model.keep_reading, node) for node in cluster.nodes]) as readers:
+            while not readers.problems and (time.monotonic() < end or min(model.outcomes["read"], model.outcomes["failed"]) < OUTCOMES_MIN):
+                (model.refresh if model.random.random() < 0.25 else model.change)()
+        model.refresh()
+        for node in cluster.nodes:
+            model.read_listing(node, model.random)
+        print(f"seed {SEED}: {len(model.listings)} listings, {dict(model.outcomes)}")
+
+    def test_a_server_that_ignores_if_match(self):
+        """The requests are anonymous, because a signature would cover the header that the proxy removes."""
+        with buckets.Minio(None) as server, OriginCluster(1, server=server) as cluster:
+            def serve(handler, forward=cluster.proxy.serve):
+                del handler.headers["If-Match"]
+                forward(handler)
+
+            cluster.proxy.serve = serve
+            cluster.make_public()
+            self.compare(cluster, "--anonymous")
+            self.assertFalse([request for request in cluster.gets() if "Authorization" in request.headers])
+
+    @remora.full("it starts four servers and clusters")
+    def test_each_service(self):
+        for profile in (None, "aws", "r2", "gcs"):
+            with self.subTest(profile), buckets.Minio(profile) as server, OriginCluster(server=server) as cluster:
+                self.compare(cluster)
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,5 +1,5 @@
 #!/bin/sh
-# New nodes load, all at once, a model that is only in a bucket: with Remora, and with JuiceFS and Dragonfly where they are installed.
+# New nodes load, all at once, a model that is only in a bucket: with Remora, and with rclone, JuiceFS and Dragonfly where they are installed.
 #
 #   sudo tests/bench/cold_start.sh READERS RATE [--help]     RATE in Mbit/s
 #

@@ -11,6 +11,7 @@ from shards import PORT  # It sets the path of the next imports.
 import buckets
 import remora
 from fanout_links import Host
+from in_place import RCLONE_STREAMS, rclone_command
 
 
 class HostedMinio(buckets.Minio):
@@ -47,6 +48,11 @@ class System:
         """Runs before the loader, and counts as part of its time."""
         raise NotImplementedError
 
+    def upload(self) -> None:
+        for name in os.listdir(self.model):
+            with open(f"{self.model}/{name}", "rb") as file:
+                self.server.s3.put_object(Bucket="bucket", Key=f"v/model/{name}", Body=file)
+
     def top(self, host: Host) -> str:
         return f"{self.directory}/{host.name}.top"
 
@@ -67,13 +73,15 @@ class Remora(System):
         node.wait_cluster()
         return node
 
-    def start(self) -> None:
-        remora.run("keygen", f"{self.directory}/key", check=True)
-        voter = self.start_node(self.control, "--vote", "--expect", "1")
+    def create(self, voter: remora.Node) -> None:
         voter.cli("volume", "create", "v", "--bucket", "s3://bucket/v")
         voter.cli("put", "v", self.model, "/model")
         voter.cli("volume", "bucket", "v", "--wait")
         voter.cli("evict", "v")
+
+    def start(self) -> None:
+        remora.run("keygen", f"{self.directory}/key", check=True)
+        self.create(self.start_node(self.control, "--vote", "--expect", "1"))
         self.nodes = {host: self.start_node(host) for host in self.readers}
         for host, node in self.nodes.items():
             node.cli("mount", "v", self.top(host), "--read-only")
@@ -82,6 +90,30 @@ class Remora(System):
     def prepare(self, host: Host, warms: bool) -> None:
         if warms:
             self.run(self.nodes[host].program, "--socket", self.nodes[host].socket, "warm", "v", "/model", "--wait")
+
+
+class InPlace(Remora):
+    """The model consists of plain objects."""
+
+    def create(self, voter: remora.Node) -> None:
+        self.upload()
+        voter.cli("volume", "create", "v", "--origin", "s3://bucket/v")
+
+
+class Rclone(System):
+    """Each reader downloads the plain objects into its own cache."""
+    programs = ["rclone"]
+
+    def start(self) -> None:
+        self.upload()
+        for host in self.readers:
+            os.mkdir(self.top(host))
+            self.spawn(host, *rclone_command(self.server.url, "v", self.top(host), RCLONE_STREAMS["one stream"]))
+            self.stack.callback(self.run, "umount", "-l", self.top(host), check=False)
+            remora.wait_for("rclone mount", lambda host=host: os.path.ismount(self.top(host)))
+
+    def prepare(self, host: Host, warms: bool) -> None:
+        """rclone has no command that warms file data."""
 
 
 class JuiceFS(System):
@@ -149,4 +181,4 @@ class Dragonfly(System):
             assert all(pool.map(get, os.listdir(self.model)))
 
 
-SYSTEMS = {"remora": Remora, "juicefs": JuiceFS, "dragonfly": Dragonfly}
+SYSTEMS = {"remora": Remora, "in-place": InPlace, "rclone": Rclone, "juicefs": JuiceFS, "dragonfly": Dragonfly}

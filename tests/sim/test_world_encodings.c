@@ -7,6 +7,7 @@
 #include "cluster/member/member.h"
 #include "gossip/followers.h"
 #include "gossip/readers.h"
+#include "gossip/refresh.h"
 #include "gossip/revocation.h"
 #include "gossip/survey.h"
 #include "replica/kv_memory.h"
@@ -232,6 +233,11 @@ static const struct reference {
      "93c41000000000000000010000000000000000c420d1be0ce087b77eae44f969e4968ea5dbf13bea3f7e621fcad3958b"
      "646e992f35c4103c736e97a2390c39500d77e814ab6931"},
     {GOSSIP_MODULE_REPLICATION, GOSSIP_FOLLOWERS_REPORT, "96c41000000000000000010000000000000000010000a0a0"},
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_REFRESH_ASK,
+     "94c41000000000000000010000000000000000c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4cfffffffffffffffff07"},
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_REFRESH_REPORT,
+     "9dc410000000000000000100000000000000000707050104020101010094c3cd03e801a0a2780a"},
+    {GOSSIP_MODULE_REPLICATION, GOSSIP_REFRESH_ENDED, "c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4"},
     {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_RECORD,
      "94c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a401049196c410bb3914b6026661f9a1947ed6bb17b158d9206262333931"
      "34623630323636363166396131393437656436626231376231353800c3c2c2"},
@@ -362,7 +368,7 @@ static size_t find_follower(const struct world *world)
     return replica_id_equal(&status.leader, &first) ? 1 : 0;
 }
 
-/* The shell's part of two protocols, for a node without mounts, keys or revocations. */
+/* The shell's part of three protocols, for a node without mounts, keys or revocations. */
 
 static bool next_mount(void *context, size_t *cursor, struct followers_mount *ret_mount)
 {
@@ -393,6 +399,9 @@ static void attach_shell(const struct gossip_peer *peer)
     static const struct gossip_revocation_set set = {
         .accepts = accepts_key, .digest = digest_revocations, .merge = merge_revocations};
     static struct gossip_followers followers;
+    static struct gossip_refresh refresh;
+    refresh = (struct gossip_refresh){.peer = peer};
+    gossip_refresh_serve(&refresh);
     followers = (struct gossip_followers){gossip_peer_rpc(peer), gossip_peer_views(peer), next_mount, NULL};
     gossip_followers_serve(&followers);
     gossip_revocation_attach(gossip_peer_revocation(peer), &set, NULL);

@@ -20,6 +20,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_GROUP_ABANDON_DECIDED] = "test_world_group_faults/voters_finish_a_decided_commit_alone",
     [REPLICA_MUTANT_GROUP_MINT_BY_NEW_VOTERS] =
         "test_world_group_faults/a_decided_attempt_ends_with_its_voters",
+    [REPLICA_MUTANT_REFRESH_JOINS_EARLIER_RUN] =
+        "test_world_refresh/requests_share_the_first_run_that_is_recent_enough",
+    [REPLICA_MUTANT_REFRESH_FOR_READERS] = "test_world_refresh/a_reader_gets_only_the_existing_listing",
+    [REPLICA_MUTANT_REFRESH_STAYS_INCOMPLETE] =
+        "test_world_refresh/an_interrupted_listing_is_completed_without_a_timer",
     [REPLICA_MUTANT_PROPOSAL_FOR_EVER] = "test_world_lease/the_proposal_of_a_lost_writer_expires",
     [REPLICA_MUTANT_PROPOSAL_WITHOUT_RENEWAL] = "test_world_lease/a_live_writer_renews_its_lease",
     [REPLICA_MUTANT_PROPOSAL_IGNORE_PRESSURE] = "test_world_lease/a_commit_gets_the_space_of_a_dead_writer",

@@ -1,0 +1,292 @@
+/* Who lists an origin, and when (gossip/refresh.h). The test is the voters' shell, and ends each run by hand. */
+#include "world_support.h"
+
+#include "gossip/refresh.h"
+#include "replica/merkle.h"
+#include "replica/number.h"
+
+enum { VOTERS = 3, CACHE = VOTERS, NODES = 6, MOMENT_MS = 90 /* less than any repetition */ };
+
+static struct test_three three;
+static struct replica_id volume;
+static struct shell {
+    struct gossip_refresh refresh;
+    struct gossip_refresh_call call;
+    struct gossip_refresh_run *run;
+} shells[NODES], *voters[VOTERS]; /* in the order of the configuration */
+static unsigned runs_n;
+static uint64_t clock_ms;
+
+static int begin_run(void *context, struct gossip_refresh_run *run)
+{
+    struct shell *shell = context;
+    assert_null(shell->run);
+    shell->run = run;
+    runs_n++;
+    return 0;
+}
+
+/* The result has the number of runs so far in place of its time. */
+static void end_run(struct shell *shell, int code)
+{
+    struct gossip_refresh_run *run = shell->run;
+    assert_non_null(run);
+    shell->run = NULL;
+    run->result = (struct gossip_refresh_result){
+        .code = code, .commits = code == 0, .listing = {.is_complete = true, .time_ms = runs_n}};
+    gossip_refresh_end(&shell->refresh, run);
+    world_run_for(three.world, MOMENT_MS);
+}
+
+static void perform(const struct gossip_peer_request *request)
+{
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, 0, request)), 0);
+    world_run_for(three.world, 3000);
+}
+
+static int set_up(void **state)
+{
+    (void)state;
+    runs_n = 0;
+    clock_ms = 1000000;
+    test_three_default(&three, 1 /* seed */, NODES);
+    perform(&(struct gossip_peer_request){
+        .kind = GOSSIP_PEER_CONTROL,
+        .control = {.kind = GOSSIP_CONTROL_CREATE,
+                    .name = "o",
+                    .settings.origin = {.kind = GOSSIP_ORIGIN_S3, .url = "s3://b"}}});
+    const struct gossip_volume *entry =
+        gossip_control_volume_by_name(gossip_peer_control(world_peer(three.world, 0)), "o");
+    volume = entry->id;
+    for (size_t node = 0; node < NODES; node++) {
+        const struct replica_id store = world_store(three.world, node);
+        shells[node] = (struct shell){.refresh = {.peer = world_peer(three.world, node),
+                                                  .seed = (node + 1) << 32,
+                                                  .begin = begin_run,
+                                                  .context = &shells[node]}};
+        gossip_refresh_serve(&shells[node].refresh);
+        for (size_t i = 0; i < VOTERS; i++)
+            if (replica_id_equal(&entry->configuration.voters[i], &store))
+                voters[i] = &shells[node];
+    }
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    for (size_t node = 0; node < NODES; node++) {
+        gossip_rpc_close(&shells[node].call.rpc);
+        gossip_refresh_close(&shells[node].refresh);
+    }
+    test_three_end(&three);
+    return 0;
+}
+
+static void ask(size_t node, uint64_t since_ms)
+{
+    gossip_rpc_close(&shells[node].call.rpc);
+    gossip_refresh_ask(&shells[node].refresh, &shells[node].call, &volume, since_ms, 0);
+    world_run_for(three.world, 1000);
+}
+
+static void expect_outcome(size_t node, int code, uint64_t time_ms)
+{
+    assert_false(gossip_rpc_is_running(&shells[node].call.rpc));
+    assert_int_equal(shells[node].call.result.code, code);
+    assert_int_equal(shells[node].call.result.listing.time_ms, time_ms);
+}
+
+static void tick_for(unsigned seconds)
+{
+    while (seconds-- > 0) {
+        clock_ms += 1000;
+        for (size_t node = 0; node < NODES; node++)
+            if (shells[node].refresh.peer != NULL)
+                gossip_refresh_tick(&shells[node].refresh, (struct gossip_time){clock_ms, clock_ms});
+        world_run_for(three.world, 1000);
+    }
+}
+
+static void crash(struct shell *shell)
+{
+    gossip_refresh_close(&shell->refresh);
+    shell->refresh.peer = NULL;
+    world_node_crash(three.world, (size_t)(shell - shells), false);
+}
+
+static void commit_marker(bool is_complete)
+{
+    const struct replica_id view = {{1}};
+    struct replica_op_list ops = {0};
+    struct replica_buffer conditions = {0};
+    assert_int_equal(
+        replica_origin_mark(&(struct replica_origin_listing){.is_complete = is_complete, .time_ms = clock_ms},
+                            &ops, &conditions),
+        0);
+    perform(&(struct gossip_peer_request){.kind = GOSSIP_PEER_VIEW_OPEN,
+                                          .view_options = {.id = view, .volume = volume, .sub = {"", 0}}});
+    perform(&(struct gossip_peer_request){
+        .kind = GOSSIP_PEER_COMMIT, .view = view, .ops = &ops, .conditions = &conditions});
+    replica_op_list_close(&ops);
+    replica_buffer_close(&conditions);
+}
+
+static void requests_share_the_first_run_that_is_recent_enough(void **state)
+{
+    (void)state;
+    ask(0, GOSSIP_REFRESH_NEW);
+    voters[0]->run->result.keys = 7;
+    ask(1, GOSSIP_REFRESH_ANY);
+    for (size_t node = 2; node < NODES; node++)
+        ask(node, GOSSIP_REFRESH_NEW);
+    world_run_for(three.world, 60000);
+    assert_int_equal(shells[CACHE].call.keys, 7);
+    end_run(voters[0], 0);
+    end_run(voters[0], 0);
+    for (size_t node = 0; node < NODES; node++)
+        expect_outcome(node, 0, node < 2 ? 1 : 2);
+    assert_int_equal(runs_n, 2);
+}
+
+static int drop_some(void *count, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)from, (void)to;
+    return module == GOSSIP_MODULE_REPLICATION && type >= GOSSIP_REFRESH_ASK &&
+           (type == GOSSIP_REFRESH_ENDED || ++*(unsigned *)count % 5 < 2);
+}
+
+static void lost_messages_cause_no_further_run(void **state)
+{
+    unsigned count = 0;
+    (void)state;
+    world_network_set_filter(three.world, drop_some, &count);
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    world_run_for(three.world, 20000);
+    end_run(voters[0], 0);
+    world_run_for(three.world, 4000);
+    expect_outcome(CACHE, 0, 1);
+    assert_int_equal(runs_n, 1);
+    world_network_set_filter(three.world, NULL, NULL);
+}
+
+static void each_voter_is_tried_unless_the_origin_is_too_large(void **state)
+{
+    (void)state;
+    ask(CACHE, GOSSIP_REFRESH_NEW);
+    end_run(voters[0], REPLICA_E_DENIED);
+    end_run(voters[1], REPLICA_E_NOTFOUND);
+    end_run(voters[2], REPLICA_E_DENIED);
+    expect_outcome(CACHE, REPLICA_E_NOTFOUND, 2);
+    ask(CACHE, GOSSIP_REFRESH_NEW);
+    end_run(voters[0], REPLICA_E_CONFLICT);
+    end_run(voters[0], REPLICA_E_TOOBIG);
+    expect_outcome(CACHE, REPLICA_E_TOOBIG, 5);
+}
+
+static void a_dead_voter_is_replaced_until_none_is_left(void **state)
+{
+    (void)state;
+    crash(voters[0]);
+    ask(CACHE, GOSSIP_REFRESH_NEW);
+    world_run_for(three.world, 5000);
+    end_run(voters[1], 0);
+    expect_outcome(CACHE, 0, 1);
+    crash(voters[1]);
+    crash(voters[2]);
+    ask(CACHE, GOSSIP_REFRESH_NEW);
+    world_run_for(three.world, 30000);
+    expect_outcome(CACHE, REPLICA_E_UNAVAILABLE, 0);
+}
+
+static void make_reader_of(const char *name)
+{
+    struct gossip_principal principal = {
+        .role = GOSSIP_ROLE_CACHE, .volumes_n = 1, .volumes[0].read_only = true};
+    struct replica_hash hash;
+    replica_merkle_hash_bytes(name, strlen(name), &hash);
+    memcpy(principal.volumes[0].volume_name_hash.bytes, hash.bytes, REPLICA_ID_SIZE);
+    world_set_principal(three.world, CACHE, &principal);
+}
+
+static void a_reader_gets_only_the_existing_listing(void **state)
+{
+    (void)state;
+    commit_marker(true);
+    make_reader_of("o");
+    ask(CACHE, GOSSIP_REFRESH_NEW);
+    expect_outcome(CACHE, REPLICA_E_DENIED, 0);
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    expect_outcome(CACHE, 0, clock_ms);
+    make_reader_of("another");
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    expect_outcome(CACHE, REPLICA_E_DENIED, 0);
+    assert_int_equal(runs_n, 0);
+}
+
+static void the_next_voter_continues_the_timer_and_backs_off(void **state)
+{
+    (void)state;
+    commit_marker(true);
+    perform(&(struct gossip_peer_request){
+        .kind = GOSSIP_PEER_CONTROL,
+        .control = {.kind = GOSSIP_CONTROL_SET,
+                    .name = "o",
+                    .settings.origin_change = {.has_refresh = true, .refresh_ms = 60000}}});
+    crash(voters[0]);
+    tick_for(59);
+    for (unsigned i = 0; i < 6; i++) {
+        assert_int_equal(runs_n, i);
+        tick_for(1);
+        end_run(voters[1], REPLICA_E_TOOBIG);
+        tick_for((unsigned)replica_min(5u << i, 60));
+    }
+}
+
+static void an_interrupted_listing_is_completed_without_a_timer(void **state)
+{
+    (void)state;
+    tick_for(10);
+    assert_int_equal(runs_n, 0);
+    commit_marker(false);
+    tick_for(10);
+    assert_int_equal(runs_n, 1);
+    end_run(voters[0], 0);
+}
+
+static void every_report_survives_a_round_trip_and_no_part_of_it_decodes(void **state)
+{
+    (void)state;
+    for (int code = 0; code >= -UINT8_MAX; code--) {
+        struct gossip_refresh_report report = {.result = {.code = code, .text = "why"}}, decoded;
+        struct replica_buffer bytes = {0};
+        test_fill((uint8_t *)&report.result.counts, sizeof report.result.counts, (uint64_t)-code);
+        REPLICA_ENCODE(&bytes, gossip_refresh_code_report, &report);
+        for (size_t n = 0; n <= bytes.size; n++) {
+            decoded = (struct gossip_refresh_report){0};
+            assert_int_equal(REPLICA_DECODE(bytes.data, n, gossip_refresh_code_report, &decoded) == 0,
+                             n == bytes.size);
+        }
+        assert_int_equal(decoded.result.code, code);
+        assert_memory_equal(&decoded.result.counts, &report.result.counts, sizeof report.result.counts);
+        replica_buffer_close(&bytes);
+    }
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(requests_share_the_first_run_that_is_recent_enough, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(lost_messages_cause_no_further_run, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(each_voter_is_tried_unless_the_origin_is_too_large, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_dead_voter_is_replaced_until_none_is_left, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_reader_gets_only_the_existing_listing, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(the_next_voter_continues_the_timer_and_backs_off, set_up, tear_down),
+        cmocka_unit_test_setup_teardown(an_interrupted_listing_is_completed_without_a_timer, set_up,
+                                        tear_down),
+        cmocka_unit_test(every_report_survives_a_round_trip_and_no_part_of_it_decodes),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

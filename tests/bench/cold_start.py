@@ -114,7 +114,7 @@ def main() -> int:
     parser.add_argument("--shard-size", type=int, default=64, metavar="MIB")
     parser.add_argument("--fast-bucket", action="store_true", help="do not limit the bucket's link")
     parser.add_argument("--no-prediction", action="store_true", help="do not compare with the simulator")
-    parser.add_argument("--systems", nargs="+", choices=systems, default=systems)
+    parser.add_argument("--systems", nargs="+", choices=systems, default=[name for name in systems if name not in ("in-place", "rclone")])
     parser.add_argument("--modes", nargs="+", choices=list(MODES), default=list(MODES), help="how the generated shards are read")
     parser.add_argument("--model", metavar="DIRECTORY", help="load this result of save_pretrained with from_pretrained instead")
     parser.add_argument("--python", default=sys.executable, help="the loaders' interpreter; --model needs one with torch and transformers")

@@ -26,6 +26,14 @@ static int begin_run(void *context, struct gossip_refresh_run *run)
     return 0;
 }
 
+/* The simulator's shell does not step when a call is started between steps, so any request stands in for that. */
+static void wake(void *shell)
+{
+    (void)world_call_request(
+        three.world, (size_t)((struct shell *)shell - shells),
+        &(struct gossip_peer_request){.kind = GOSSIP_PEER_UNPIN, .volume = three.volume, .path = {"", 0}});
+}
+
 /* The result has the number of runs so far in place of its time. */
 static void end_run(struct shell *shell, int code)
 {
@@ -64,6 +72,8 @@ static int set_up(void **state)
                                                   .seed = (node + 1) << 32,
                                                   .begin = begin_run,
                                                   .context = &shells[node]}};
+        gossip_peer_rpc(shells[node].refresh.peer)->wake = wake;
+        gossip_peer_rpc(shells[node].refresh.peer)->wake_context = &shells[node];
         gossip_refresh_serve(&shells[node].refresh);
         for (size_t i = 0; i < VOTERS; i++)
             if (replica_id_equal(&entry->configuration.voters[i], &store))

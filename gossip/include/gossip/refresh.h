@@ -20,10 +20,8 @@ enum { GOSSIP_REFRESH_ASK = 50, GOSSIP_REFRESH_REPORT = 51, GOSSIP_REFRESH_ENDED
 #define GOSSIP_REFRESH_RUNS_MAX 4 /* at once on a voter. Each holds its listing in memory, and others wait. */
 #define GOSSIP_REFRESH_TEXT_MAX 1023
 
-/* Values of since_ms. Only the first two need no write permission. */
-#define GOSSIP_REFRESH_ANY 0
-#define GOSSIP_REFRESH_PEEK                                                                                  \
-    1 /* Never lists. It succeeds with the voter's marker, which is zero before the first commit. */
+/* Values of since_ms */
+#define GOSSIP_REFRESH_ANY 0          /* Only this one needs no write permission. */
 #define GOSSIP_REFRESH_NEW UINT64_MAX /* a listing that begins after the request */
 
 struct gossip_refresh_question {

@@ -294,7 +294,7 @@ static int answer_question(struct gossip_refresh *refresh, const struct gossip_p
                            const struct gossip_refresh_question *question,
                            struct gossip_refresh_report *report)
 {
-    const bool only_reads = question->since_ms <= GOSSIP_REFRESH_PEEK || REPLICA_MUTANT(REFRESH_FOR_READERS);
+    const bool only_reads = question->since_ms == GOSSIP_REFRESH_ANY || REPLICA_MUTANT(REFRESH_FOR_READERS);
     if (!gossip_rpc_permits(gossip_peer_rpc(refresh->peer), from, &question->volume,
                             only_reads ? GOSSIP_RPC_MAY_READ : GOSSIP_RPC_MAY_WRITE)) {
         report->result = (struct gossip_refresh_result){
@@ -302,8 +302,7 @@ static int answer_question(struct gossip_refresh *refresh, const struct gossip_p
         return 0;
     }
     report->result.listing = read_listing(refresh, &question->volume);
-    if (question->since_ms == GOSSIP_REFRESH_PEEK ||
-        (question->ticket == 0 && gossip_refresh_suffices(&report->result.listing, question->since_ms)))
+    if (question->ticket == 0 && gossip_refresh_suffices(&report->result.listing, question->since_ms))
         return 0;
     struct refreshed *volume = find_refreshed(refresh, &question->volume);
     if (volume == NULL)

@@ -69,6 +69,10 @@ bool replica_origin_is_marker(struct replica_path path);
 /* Reads the marker at apply_seq. Before the first listing, the result is zero. Errors: CORRUPT, IO, NOMEM. */
 int replica_origin_listing(const struct replica_map *map, uint64_t apply_seq,
                            struct replica_origin_listing *ret_listing);
+/* Gives the object the revision of the listing at apply_seq, if that still has it. The commit in which it was first listed may
+ * have been squashed. Errors: CORRUPT, IO, NOMEM. */
+int replica_origin_renew(const struct replica_map *map, uint64_t apply_seq,
+                         struct replica_origin_object *object);
 /* Adds the marker to a commit's ops, and the condition that the marker still has listing->stamp. Of two concurrent refreshes, one
  * therefore fails with CONFLICT. Errors: INVALID, TOOBIG, NOMEM. */
 int replica_origin_mark(const struct replica_origin_listing *listing, struct replica_op_list *ops,

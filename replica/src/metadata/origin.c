@@ -208,6 +208,21 @@ int replica_origin_listing(const struct replica_map *map, uint64_t apply_seq,
     return 0;
 }
 
+int replica_origin_renew(const struct replica_map *map, uint64_t apply_seq,
+                         struct replica_origin_object *object)
+{
+    struct replica_origin_listing listing = {0};
+    struct replica_version version = {0};
+    int rv = object->revision[0] != '\0' ? replica_origin_listing(map, apply_seq, &listing) : 0;
+    if (!listing.is_complete)
+        return rv;
+    rv = replica_map_lookup(map, path_of(object->key), apply_seq, &version);
+    if (rv == 0 && replica_origin_matches(&map->volume, object, &version.entry.blob.content))
+        strcpy(object->revision, listing.revision);
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
+}
+
 int replica_origin_mark(const struct replica_origin_listing *listing, struct replica_op_list *ops,
                         struct replica_buffer *conditions)
 {

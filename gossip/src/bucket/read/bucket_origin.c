@@ -35,6 +35,9 @@ int bucket_origin_find(const struct gossip_bucket *bucket, const struct replica_
         return REPLICA_E_NOTFOUND;
     bucket->update->reads += READS_PER_SEARCH;
     const int rv = replica_origin_find(replica_volume_map(replica), content, ret_object);
+    if (rv == 0)
+        return replica_origin_renew(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                    ret_object);
     return rv == REPLICA_E_NOTFOUND ? replica_layer_find_origin(bucket->log, volume, content, ret_object)
                                     : rv;
 }

@@ -68,6 +68,8 @@ struct world;
     X(BUCKET_POINT, "a recovery point was imported and compared")                                            \
     X(BUCKET_DELETED, "a data object was deleted")                                                           \
     X(BUCKET_RECOVERED, "a lost cluster's volume was recovered from its bucket")                             \
+    X(ORIGIN_READ, "an object of an origin was read")                                                        \
+    X(ORIGIN_CHANGED, "a read failed because its object had changed")                                        \
     X(BUCKET_TAKEN_OVER, "a volume was recovered while its owner was alive")                                 \
     X(PURGED, "a committed version was purged")                                                              \
     X(PURGE_REPEATED, "a purge found more versions after its barrier")                                       \

@@ -8,9 +8,11 @@
 #include "bucket/inside.h"
 
 #include "bucket/format/bucket_key.h"
+#include "replica/contents_origin.h"
 #include "replica/error.h"
 #include "replica/pack.h"
 #include "world/inside.h"
+#include "world/origin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -299,7 +301,8 @@ static void spoil_data(struct transfer *transfer)
 {
     const struct world_bucket_faults *faults = &bucket_of(transfer)->faults;
     struct replica_buffer *data = &transfer->data;
-    if (draw_chance(&transfer->random, faults->wrong_percent))
+    /* Nothing could detect wrong bytes from an origin. */
+    if (transfer->order->origin == NULL && draw_chance(&transfer->random, faults->wrong_percent))
         data->data[gossip_random_below(&transfer->random, data->size)] ^= 1;
     if (draw_chance(&transfer->random, faults->cut_percent)) {
         data->size = gossip_random_below(&transfer->random, data->size);
@@ -319,7 +322,10 @@ static void arrive(struct transfer *transfer)
         end_with(transfer, REPLICA_E_UNAVAILABLE);
         return;
     }
-    transfer->code = server_execute(bucket, &transfer->request, &transfer->data);
+    transfer->code =
+        transfer->order->origin != NULL
+            ? origin_get(transfer->world, transfer->order->origin, &transfer->request, &transfer->data)
+            : server_execute(bucket, &transfer->request, &transfer->data);
     if (draw_chance(&transfer->random, bucket->faults.double_percent))
         repeat_later(transfer);
     if (draw_chance(&transfer->random, bucket->faults.mute_percent)) {
@@ -361,7 +367,9 @@ static bool store_piece(struct transfer *transfer, const struct replica_extent *
     if (replica_contents_state(contents, &part->content) == REPLICA_CONTENTS_ABSENT)
         rv = replica_contents_begin(contents, &part->content);
     if (rv == 0)
-        rv = replica_contents_write(contents, &part->content, piece, bytes, size);
+        rv = transfer->order->origin != NULL
+                 ? replica_contents_origin_write(contents, &part->content, piece.index, bytes, size)
+                 : replica_contents_write(contents, &part->content, piece, bytes, size);
     if (rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_NOSPACE && transfer->code == 0)
         transfer->code = rv == REPLICA_E_MISMATCH || rv == REPLICA_E_NOMEM ? rv : REPLICA_E_IO;
     if (rv != 0)

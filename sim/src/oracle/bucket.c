@@ -1,6 +1,7 @@
 /* Where the data of a volume with a bucket is. The truth is what the bucket's objects really hold, whatever the catalog
  * says. */
 #include "oracle/bucket.h"
+#include "replica/origin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -11,7 +12,7 @@ const struct replica_content_id *oracle_bucket_content_of(const struct replica_o
 {
     const struct replica_blob *blob = &op->entry.blob;
     return !op->tombstone && op->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
-                   blob->content.length > 0
+                   blob->content.length > 0 && !replica_origin_is(&blob->content)
                ? &blob->content
                : NULL;
 }

@@ -3,6 +3,7 @@
 
 #include "gossip/cache.h"
 #include "replica/catalog.h"
+#include "replica/origin.h"
 #include "replica/span.h"
 #include "transfer/swarm_wire.h"
 
@@ -63,6 +64,10 @@ static bool may_relay(const struct gossip_peer *peer, const struct replica_conte
     for (size_t i = 0; holding == SWARM_WHOLE && i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *entry = gossip_control_volume_at(control, i);
         const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
+        struct replica_origin_object object;
+        if (volume != NULL && replica_origin_is(content) &&
+            replica_origin_find(replica_volume_map(volume), content, &object) == 0)
+            return true;
         if (volume != NULL && entry->bucket.address[0] != '\0' &&
             replica_catalog_locations(replica_volume_map(volume), replica_volume_state(volume)->applied_seq,
                                       content, &reads, is_location, NULL) == 1)

@@ -3,6 +3,7 @@
  * voters have all bytes, or their locations in a bucket. */
 #include "oracle/promises.h"
 #include "replica/lean.h"
+#include "replica/origin.h"
 
 #include <assert.h>
 #include <string.h>
@@ -220,7 +221,7 @@ static int walk_entry(void *context, struct replica_path name, const struct repl
     if (version->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
         replica_contents_state(walk->world->nodes[walk->node].disk.contents, &blob->content) <
             REPLICA_CONTENTS_FILLED &&
-        !oracle_bucket_covers(walk->volume, &blob->content))
+        !oracle_bucket_covers(walk->volume, &blob->content) && !replica_origin_is(&blob->content))
         strcpy(walk->lacks, walk->path);
     if (version->entry.kind == REPLICA_KIND_DIRECTORY)
         walk_directory(walk, size + name.size);

@@ -41,7 +41,8 @@ enum stream {
     STREAM_LOG = 335,
     STREAM_LOCKS = 340,
     STREAM_TAGS = 350,
-    STREAM_RARE = 360
+    STREAM_RARE = 360,
+    STREAM_ORIGIN = 370
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -248,6 +249,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     if (size->nodes == 0 && (size->fixed & (1u << SETTING_NODES | 1u << SETTING_NEWCOMERS)) == 0 &&
         chance(&drawing, NEWCOMERS_PERCENT))
         draw_newcomers(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_ORIGIN);
+    if (ret_plan->settings[SETTING_BUCKET] != 0 && chance(&drawing, (int)ret_plan->settings[SETTING_ORIGIN]))
+        draw_origin(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

@@ -69,6 +69,7 @@ void draw_conditions(struct drawing *drawing);
 void draw_races(struct drawing *drawing);
 void draw_tags(struct drawing *drawing);
 void draw_images(struct drawing *drawing);
+void draw_origin(struct drawing *drawing);
 void draw_locks(struct drawing *drawing);
 void draw_newcomers(struct drawing *drawing);
 void draw_bucket(struct drawing *drawing);

@@ -8,6 +8,7 @@
 
 /* The cache size outside of a `cache` fault. It is never reached. */
 #define RUN_CACHE_BYTES ((uint64_t)1 << 30)
+#define RUN_ORIGIN_NAME "mirror"
 
 /* Many files, some in each step of the node. */
 struct bulk {
@@ -34,6 +35,7 @@ struct run {
     const struct plan_watch *watch;
     struct world *world;
     struct world_bucket *bucket; /* NULL: the plan has none */
+    struct world_origin *origin; /* likewise */
     struct recovery *recovery;   /* NULL: no step of the plan recovers a volume */
     bool is_lost;                /* All nodes are, so no further step takes place. */
     struct world_link link;      /* as all are while nothing is wrong */
@@ -78,6 +80,12 @@ void read_back(struct run *run);
 void plan_locks_start(struct run *run, const struct plan_step *step, const struct replica_id *view);
 /* Once all faults are over: a lock can be taken. False: see world_failure. */
 bool plan_locks_end(struct run *run);
+
+/* Creates the origin, if a step lists it. False: the cluster cannot. */
+bool plan_origin_begin(struct run *run);
+void plan_origin_step(struct run *run, const struct plan_step *step);
+/* Once all faults are over: all jobs end, and all objects can be listed and read. False: see world_failure. */
+bool plan_origin_end(struct run *run);
 
 void plan_kept_open(struct run *run, size_t node, const struct replica_id *view, const char *path);
 /* Notes which of these files are leased now. */

@@ -67,7 +67,8 @@ extern const char *const PLAN_PATHS[PLAN_PATHS_N];
     X(DIRECT, "direct", 0, PLAN_BYTES_MAX, 32768, "bytes of new data from which a writer uploads")           \
     X(OBJECT, "object", 1, PLAN_BYTES_MAX, 2 << 20, "bytes of a usual object")                               \
     X(ARCHIVE, "archive", 100, PLAN_MS_MAX, 2000, "ms between recovery points")                              \
-    X(GRACE, "grace", 4000, PLAN_MS_MAX, 10000, "ms of the grace period, and between collections")
+    X(GRACE, "grace", 4000, PLAN_MS_MAX, 10000, "ms of the grace period, and between collections")           \
+    X(ORIGIN, "origin", 0, 100, 15, "per cent of the seeds whose plans have a volume with an origin")
 
 enum plan_setting {
 #define X(symbol, ...) SETTING_##symbol,
@@ -166,6 +167,12 @@ enum plan_field {
     X(ATTACH, "attach", "a volume gets its bucket", FIELD_NODE, FIELD_VOLUME)                                \
     X(FLUSH, "flush", "the node waits until the bucket has all commits", FIELD_NODE, FIELD_VOLUME)           \
     X(COLLECT, "collect", "the bucket's garbage is collected now", FIELD_NODE, FIELD_VOLUME)                 \
+    X(OBJECT, "object", "an object of the origin is written (0) or deleted", FIELD_PLACE, FIELD_BYTES,       \
+      FIELD_HOW)                                                                                             \
+    X(LIST, "list", "the node refreshes the origin's volume, in one commit (0) or in many", FIELD_NODE,      \
+      FIELD_HOW)                                                                                             \
+    X(LOAD, "load", "the node reloads that volume, and reads an object from a chunk on", FIELD_NODE,         \
+      FIELD_PLACE, FIELD_CHUNK)                                                                              \
     X(SECRET, "secret", "a file that purges erase is written", FIELD_NODE, FIELD_VOLUME, FIELD_BYTES)        \
     X(PURGE, "purge", "that file is purged with all its versions", FIELD_NODE, FIELD_VOLUME)                 \
     X(LOCK, "lock", "a program locks some bytes for so many ms; the bits of fill say how", FIELD_NODE,       \
@@ -280,7 +287,7 @@ int64_t plan_step_nodes(const struct plan_step *step);
 /* What somebody may want to fix; all else is drawn. */
 struct plan_size {
     uint64_t nodes, ops; /* 0: drawn */
-    uint32_t fixed;      /* a bit for each setting */
+    uint64_t fixed;      /* a bit for each setting */
     int64_t settings[SETTINGS_N];
 };
 /* The plan of that seed; ret_plan is initialised here. */

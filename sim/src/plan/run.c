@@ -84,6 +84,8 @@ static void run_moment(struct run *run, const struct moment *moment)
             tell(run, step, "is over");
     } else if (plan_is_fault(step->kind)) {
         tell(run, step, fault_begin(run, moment->step) ? "begins" : "is left out");
+    } else if (step->kind >= STEP_OBJECT && step->kind <= STEP_LOAD) {
+        plan_origin_step(run, step);
     } else {
         work_begin(run, moment->step);
     }
@@ -212,7 +214,7 @@ static bool begin_run(struct run *run)
     for (size_t volume = 0; volume < (size_t)run->plan->settings[SETTING_VOLUMES]; volume++)
         if (!work_add_volume(run, volume))
             return false;
-    return plan_recovery_prepare(run);
+    return plan_origin_begin(run) && plan_recovery_prepare(run);
 }
 
 /* The safety phase, then the liveness phase. */
@@ -237,8 +239,8 @@ static void run_phases(struct run *run)
         return;
     plan_race_end(run);
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
-    if (work_once_more(run) && plan_locks_end(run) && world_converge(run->world, CONVERGE_MS) &&
-        plan_bucket_end(run))
+    if (work_once_more(run) && plan_locks_end(run) && plan_origin_end(run) &&
+        world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run))
         read_back(run);
     world_locks_check(run->world);
     plan_kept_read(run);

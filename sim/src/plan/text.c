@@ -205,7 +205,7 @@ bool plan_fix(const char *text, struct plan_size *size, char ret_message[PLAN_ME
             *reader.words[1]++ = '\0';
         if (!read_setting(&reader, size->settings, &setting))
             return false;
-        size->fixed |= (uint32_t)1 << setting;
+        size->fixed |= (uint64_t)1 << setting;
         if (setting == SETTING_FOUNDERS && size->settings[setting] % 2 == 0)
             return complain(&reader, "founders are 1, 3 or 5");
         text += n + (text[n] == ',');

@@ -59,9 +59,11 @@ static bool needs_features(const struct plan *plan)
 void work_scope_caches(struct run *run)
 {
     const int64_t *settings = run->plan->settings;
-    struct gossip_principal principal = {.role = GOSSIP_ROLE_CACHE, .volumes_n = PLAN_VOLUMES_MAX + 1};
+    struct gossip_principal principal = {.role = GOSSIP_ROLE_CACHE, .volumes_n = PLAN_VOLUMES_MAX + 2};
     for (size_t i = 0; i < principal.volumes_n; i++) {
-        const char *name = i < PLAN_VOLUMES_MAX ? names[i] : LAST_NAME;
+        const char *name = i < PLAN_VOLUMES_MAX    ? names[i]
+                           : i == PLAN_VOLUMES_MAX ? LAST_NAME
+                                                   : RUN_ORIGIN_NAME;
         struct replica_hash hash;
         replica_merkle_hash_bytes(name, strlen(name), &hash);
         memcpy(principal.volumes[i].volume_name_hash.bytes, hash.bytes, REPLICA_ID_SIZE);

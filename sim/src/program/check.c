@@ -138,7 +138,7 @@ static bool judge_marks(const struct check *check)
 /* Other settings make faults and states more or less likely, so the limits do not hold for them. */
 static bool has_usual_mix(const struct plan_size *size)
 {
-    return size->ops == 0 && size->nodes == 0 && (size->fixed & ~(1u << SETTING_BUCKET)) == 0;
+    return size->ops == 0 && size->nodes == 0 && (size->fixed & ~((uint64_t)1 << SETTING_BUCKET)) == 0;
 }
 
 static void write_hashes(const struct check *check, const char *name)

@@ -89,6 +89,11 @@ void call_answer(struct world *world, size_t node, const struct gossip_answer *a
                 answer->code == 0 ? "ok" : replica_error_symbol(answer->code));
     if (call->code != 0 && call->draft != 0 && !node_at(world, node)->failed)
         (void)replica_draft_files_remove(node_at(world, node)->disk.contents, call->draft);
+    if (call->origin_job != NULL) {
+        struct event *next = queue_event_new(EVENT_ORIGIN, world->now_ms, node, call->life, 0);
+        next->batch = call->token;
+        queue_push(&world->queue, next);
+    }
     if (call->hold != NULL)
         range_answered(world, call);
     oracle_call_answered(world, call);

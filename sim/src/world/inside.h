@@ -11,6 +11,7 @@
  *   open.c     files that stay open
  *   locks.c    programs that take file locks
  *   purge*.c   purges, and the command that drives their rounds
+ *   origin*.c  an origin, and the programs that use it
  *   draw.c     chance
  *   clock.c    what a node thinks the time is
  *   network.c  messages and pieces under way
@@ -65,9 +66,10 @@ enum event_kind {
     EVENT_SPACE,   /* the next round of the operations that wait for space */
     EVENT_LEFT,
     EVENT_RENEW,
-    EVENT_LOCKS, /* programs that use locks continue */
-    EVENT_PURGE, /* purge commands continue */
-    EVENT_BUCKET /* the next stage of an order */
+    EVENT_LOCKS,  /* programs that use locks continue */
+    EVENT_PURGE,  /* purge commands continue */
+    EVENT_ORIGIN, /* a job of an origin continues */
+    EVENT_BUCKET  /* the next stage of an order */
 };
 
 struct event {
@@ -195,6 +197,7 @@ struct node {
     struct lane up, down, disk_lane;
     uint32_t side; /* in a partition */
     bool isolated, core;
+    bool is_forger;                  /* sim/origin.h */
     bool full;                       /* its disk allocates no more blocks */
     uint64_t writes, crash_at_write; /* 0: not planned */
     uint64_t fail_at_write;          /* 0: not planned */
@@ -274,6 +277,7 @@ struct world_call {
     size_t calls_before; /* how many calls had begun when it did */
     struct oracle_call oracle;
     bool purges_only_data; /* It commits the third or a later round of a purge. */
+    struct world_origin_job *origin_job; /* that has made it, or NULL */
 };
 
 /* view.c: makes a request about request->view, of a kind that the oracles follow. */
@@ -317,6 +321,7 @@ struct world {
     struct oracle *oracle;
     struct world_locks *locks;  /* NULL: no program has used any */
     struct world_purge *purges; /* a list of all commands */
+    struct world_origin *origins; /* a list */
     uint64_t hash;
     bool failed;
     char failure[FAILURE_MAX];
@@ -437,6 +442,8 @@ uint64_t link_pass(struct world *world, struct gossip_random *random, const stru
 
 void network_name(size_t node, char ret_endpoint[GOSSIP_ENDPOINT_MAX + 1]);
 void network_send(struct world *world, size_t from, const struct gossip_send *send, const uint8_t *bytes);
+void network_send_piece(struct world *world, size_t from, size_t to, const struct replica_content_id *content,
+                        struct replica_piece piece, const uint8_t *bytes, size_t n);
 void network_upload(struct world *world, size_t from, const struct gossip_upload *upload);
 void network_push(struct world *world, struct event *event); /* lost, doubled and delayed as drawn; taken */
 /* Messages and pieces between nodes that have not arrived yet, held back ones included. */

@@ -3,6 +3,7 @@
 #include "world/inside.h"
 
 #include "replica/error.h"
+#include "replica/origin.h"
 #include "world/differences.h"
 
 #include <assert.h>
@@ -207,6 +208,18 @@ void network_send(struct world *world, size_t from, const struct gossip_send *se
 
 /* Reads the piece now, carries its bytes to the receiver, and tells the sender that they left. */
 /* The chunks of a run travel one by one, so that each of them can be lost or overtaken. */
+void network_send_piece(struct world *world, size_t from, size_t to, const struct replica_content_id *content,
+                        struct replica_piece piece, const uint8_t *bytes, size_t n)
+{
+    struct event *event = address(world, EVENT_PIECE, from, to, bytes, n);
+    event->content = *content;
+    event->piece = piece;
+    if (world->nodes[from].is_forger && replica_origin_is(content))
+        event->bytes[0] ^= 1;
+    world->fates.sent += to != from;
+    network_push(world, event);
+}
+
 void network_upload(struct world *world, size_t from, const struct gossip_upload *upload)
 {
     struct node *node = &world->nodes[from];
@@ -226,13 +239,8 @@ void network_upload(struct world *world, size_t from, const struct gossip_upload
         if (left->code == 0)
             differences_encode(node, upload, piece, &bytes);
         left->count += bytes.size;
-        if (left->code == 0 && to != WORLD_NODE_NONE) {
-            struct event *event = address(world, EVENT_PIECE, from, to, bytes.data, bytes.size);
-            event->content = upload->content;
-            event->piece = piece;
-            world->fates.sent += to != from;
-            network_push(world, event);
-        }
+        if (left->code == 0 && to != WORLD_NODE_NONE)
+            network_send_piece(world, from, to, &upload->content, piece, bytes.data, bytes.size);
     }
     replica_buffer_close(&bytes);
     queue_push(&world->queue, left);

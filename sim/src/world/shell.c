@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "world/differences.h"
 #include "world/locks.h"
+#include "world/origin.h"
 
 #include <assert.h>
 #include <string.h>
@@ -456,14 +457,23 @@ static void left(struct world *world, const struct event *event)
 void shell_event(struct world *world, const struct event *event)
 {
     static void (*const handlers[])(struct world * world, const struct event *event) = {
-        [EVENT_WAKE] = wake,         [EVENT_MESSAGE] = message,
-        [EVENT_PIECE] = piece,       [EVENT_UPLOADED] = uploaded,
-        [EVENT_SYNCED] = synced,     [EVENT_MAP_SYNCED] = map_synced,
-        [EVENT_SETTLE] = settle,     [EVENT_SETTLED] = settled,
-        [EVENT_DAMAGED] = damaged,   [EVENT_SPACE] = space_event,
-        [EVENT_LEFT] = left,         [EVENT_RENEW] = renew,
-        [EVENT_FLUSH] = flush,       [EVENT_BUCKET] = transfer_event,
-        [EVENT_LOCKS] = locks_event, [EVENT_PURGE] = purge_command_event,
+        [EVENT_WAKE] = wake,
+        [EVENT_MESSAGE] = message,
+        [EVENT_PIECE] = piece,
+        [EVENT_UPLOADED] = uploaded,
+        [EVENT_SYNCED] = synced,
+        [EVENT_MAP_SYNCED] = map_synced,
+        [EVENT_SETTLE] = settle,
+        [EVENT_SETTLED] = settled,
+        [EVENT_DAMAGED] = damaged,
+        [EVENT_SPACE] = space_event,
+        [EVENT_LEFT] = left,
+        [EVENT_RENEW] = renew,
+        [EVENT_FLUSH] = flush,
+        [EVENT_BUCKET] = transfer_event,
+        [EVENT_LOCKS] = locks_event,
+        [EVENT_PURGE] = purge_command_event,
+        [EVENT_ORIGIN] = origin_job_event,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

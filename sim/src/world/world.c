@@ -3,6 +3,7 @@
 #include "world/locks.h"
 
 #include "replica/error.h"
+#include "world/origin.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -139,6 +140,7 @@ void world_destroy(struct world **ref)
     if (world == NULL)
         return;
     transfer_close(world);
+    origin_free_all(world);
     if (world->options.bucket != NULL)
         server_detach(world->options.bucket, world);
     for (size_t i = 0; i < world->options.nodes; i++)

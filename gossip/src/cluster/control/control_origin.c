@@ -58,9 +58,12 @@ bool control_origin_is_valid(const struct control_proposal *proposal)
            settings->origin_change.refresh_ms <= GOSSIP_ORIGIN_REFRESH_MS_MAX;
 }
 
-bool control_origin_may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
+bool control_origin_may_propose(const struct control_registry *registry, const struct gossip_principal *from,
+                                const struct control_proposal *proposal)
 {
-    return !has_feature(proposal) || gossip_bucket_address_may_choose(from) ||
+    const bool restores = proposal->kind == CONTROL_UNDELETE &&
+                          gossip_origin_is(control_registry_find_deleted(registry, proposal->name));
+    return !(has_feature(proposal) || restores) || gossip_bucket_address_may_choose(from) ||
            REPLICA_MUTANT(ORIGIN_SET_BY_ANYONE);
 }
 

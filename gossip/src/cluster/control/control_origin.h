@@ -11,7 +11,8 @@ void control_origin_code_change(struct replica_codec *c, struct gossip_origin_ch
 bool control_origin_is_named(const struct gossip_settings *settings);
 /* Of a CREATE or SET. */
 bool control_origin_is_valid(const struct control_proposal *proposal);
-bool control_origin_may_propose(const struct gossip_principal *from, const struct control_proposal *proposal);
+bool control_origin_may_propose(const struct control_registry *registry, const struct gossip_principal *from,
+                                const struct control_proposal *proposal);
 
 /* The live volume with that URL and those patterns, or NULL. */
 const struct gossip_volume *control_origin_find(const struct control_registry *registry,

@@ -528,7 +528,7 @@ static bool may_propose(const struct gossip_principal *from, const struct contro
         return false;
     return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
            control_bucket_may_propose(from, &proposal->settings.bucket) &&
-           may_set_safeguards(from, proposal) && control_origin_may_propose(from, proposal) &&
+           may_set_safeguards(from, proposal) &&
            (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
 }
 
@@ -560,7 +560,8 @@ static bool admit_proposal(const struct gossip_control *control, const struct go
     const struct gossip_volume *volume = gossip_control_volume_by_name(control, proposal->name);
     const char *action =
         proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
-    const bool is_permitted = may_propose(from, proposal);
+    const bool is_permitted =
+        may_propose(from, proposal) && control_origin_may_propose(&control->registry, from, proposal);
     if (volume == NULL || action == NULL)
         return is_permitted;
     return gossip_access_check_request(control, &volume->id, &from->store, action, is_permitted) !=

@@ -124,6 +124,9 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
     if (n == 2 && memcmp(word, "rw", n) == 0) {
         if (words->version.kind != REPLICA_VIEW_LATEST)
             return refuse(message, "\"rw\": %s is a version, and versions are read-only", words->volume);
+        if (words->url[0] != '\0')
+            return refuse(message,
+                          "\"rw\": an origin is read-only; write to another volume, and use `remora export`");
         words->read_only = false;
         return 0;
     }
@@ -182,21 +185,38 @@ static const char *read_volume(const char *text, struct mount_words *words)
     return colon;
 }
 
+/* Reads what precedes the directory, and sets *ret_colon to its end. */
+static int read_source(const char *text, struct mount_words *words, const char **ret_colon, char *message)
+{
+    struct version_word word;
+    if (origin_word_is(text)) {
+        *ret_colon = strchr(text + ORIGIN_WORD_SCHEME_N, ':');
+        if (*ret_colon == NULL || *ret_colon - text > ORIGIN_WORD_MAX)
+            return refuse(message, "\"%.200s\": expected URL:DIR", text);
+        memcpy(words->url, text, (size_t)(*ret_colon - text));
+        words->read_only = true;
+        return 0;
+    }
+    *ret_colon = read_volume(text, words);
+    if (*ret_colon == NULL)
+        return refuse(message, "\"%.200s\": expected " FORM, text);
+    if (version_word_parse(words->volume, strlen(words->volume), &word, message) != 0)
+        return REPLICA_E_INVALID;
+    memcpy(words->name, word.volume, sizeof words->name);
+    words->version = word.version;
+    words->read_only = word.version.kind != REPLICA_VIEW_LATEST;
+    return 0;
+}
+
 int mount_words_parse(const char *text, struct mount_words *ret_words,
                       char ret_message[MOUNT_WORDS_MESSAGE_MAX])
 {
     struct mount_words words = {0};
-    struct version_word word;
     char directory[PATH_MAX];
     size_t directory_n;
-    const char *at = read_volume(text, &words);
-    if (at == NULL)
-        return refuse(ret_message, "\"%.200s\": expected " FORM, text);
-    if (version_word_parse(words.volume, strlen(words.volume), &word, ret_message) != 0)
+    const char *at;
+    if (read_source(text, &words, &at, ret_message) != 0)
         return REPLICA_E_INVALID;
-    memcpy(words.name, word.volume, sizeof words.name);
-    words.version = word.version;
-    words.read_only = word.version.kind != REPLICA_VIEW_LATEST;
     at++;
     directory_n = strcspn(at, ":");
     if (directory_n == 0 || directory_n >= sizeof directory)

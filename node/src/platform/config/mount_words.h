@@ -5,6 +5,7 @@
 #ifndef NODE_MOUNT_WORDS_H
 #define NODE_MOUNT_WORDS_H
 
+#include "platform/config/origin_word.h"
 #include "platform/config/version_word.h"
 
 #include <limits.h>
@@ -15,11 +16,14 @@
 #define MOUNT_WORDS_TIMEOUT_MS_MAX    (12u * 3600 * 1000) /* of a mount's reads */
 #define MOUNT_WORDS_CACHE_TIME_MS_MAX (3600u * 1000)
 #define MOUNT_WORDS_CACHE_TIME_FORM   "a duration of at most 1h, such as 1s or 500ms"
+#define MOUNT_WORDS_ORIGIN_NOT_SHARED                                                                        \
+    "a volume with an origin is read-only, so its mounts cannot be shared; use follow to see each refresh"
 
 /* Whether a mount reloads by itself: never, after each commit, or once the new files are local. */
 enum node_mount_follow { NODE_MOUNT_FOLLOW_OFF, NODE_MOUNT_FOLLOW_ON, NODE_MOUNT_FOLLOW_WARM };
 
 struct mount_words {
+    char url[ORIGIN_WORD_MAX + 1];         /* s3:// or hf://, in place of the volume; or "" */
     char volume[VERSION_WORD_MAX + 1];     /* "VOL" or "VOL@X" … */
     char name[GOSSIP_VOLUME_NAME_MAX + 1]; /* … and its two parts */
     struct replica_view_version version;

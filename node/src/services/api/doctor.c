@@ -12,6 +12,7 @@
 #include "services/api/pin_keeper.h"
 #include "services/api/rescue.h"
 #include "services/api/view_keep.h"
+#include "services/api/volume_origin.h"
 
 #include "gossip/group.h"
 #include "gossip/partial.h"
@@ -35,12 +36,14 @@ struct doctor {
     struct doctor_peer own, peers[DOCTOR_REACH_MAX];
     size_t peers_n;
     struct api_doctor_buckets buckets;
+    struct node_roll roll;
 };
 
 static void free_doctor(void *state)
 {
     struct doctor *doctor = state;
     doctor_report_close(&doctor->report);
+    node_roll_close(&doctor->roll);
     free(doctor);
 }
 
@@ -553,6 +556,11 @@ void api_doctor(struct api_call *call)
         api_audit_diagnose(call, &doctor->report);
         look_at_clocks(call, &doctor->report);
         look_at_stamps(call, &doctor->report);
+        if (api_origin_trust_is_used(call) && node_roll_init(&doctor->roll, api_node(call->api)) == 0) {
+            while (node_roll_continue(&doctor->roll))
+                API_AWAIT(call, api_task_sleep(call, NODE_ROLL_POLL_MS));
+            api_origin_trust_diagnose(call, &doctor->roll, &doctor->report);
+        }
         doctor->buckets.report = &doctor->report;
         API_AWAIT(call, api_doctor_bucket_examine(call, &doctor->buckets));
         API_AWAIT(call, api_job(call, run_doctor));

@@ -1,5 +1,6 @@
 /* Edits of a view, versions of a path, and what callers are told of both. */
 #include "services/api/fs.h"
+#include "services/api/volume_origin.h"
 
 #include "fs/mount/mount.h"
 #include "platform/process/loop.h"
@@ -159,6 +160,8 @@ void api_fs_fail_content(struct api_call *call, struct replica_path path,
 int api_fs_get_writable_view(struct api_call *call, struct replica_view **ret_view)
 {
     int code = api_params_get_view(call, ret_view);
+    if (code == 0)
+        code = api_volume_origin_refuse_write(call, api_call_volume(call));
     if (code == 0 && replica_view_info(*ret_view)->options.flags & REPLICA_VIEW_READ_ONLY) {
         const struct replica_view_version *version = &replica_view_info(*ret_view)->options.version;
         code = REPLICA_E_READONLY;

@@ -2,6 +2,7 @@
 #include "services/api/audit.h"
 #include "services/api/origin_refresh.h"
 #include "services/api/view_keep.h"
+#include "services/api/volume_origin.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -30,6 +31,8 @@ static const struct api_method METHODS[] = {
     {"audit.nodes", api_audit_nodes, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
     {"dashboard.link", api_dashboard_link, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_NODE},
     {"volume.create", api_volume_create, API_ON_NODE, NODE_RIGHT_NONE, false, API_GROWS, API_AUDIT_ALL},
+    {"volume.resolve", api_volume_resolve, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS,
+     API_AUDIT_REFUSALS},
     {"volume.clone", api_volume_clone, API_ON_NODE, NODE_RIGHT_NONE, false, API_GROWS, API_AUDIT_ALL},
     {"volume.recover", api_volume_recover, API_ON_NODE, NODE_RIGHT_ALL, false, API_GROWS, API_AUDIT_ALL},
     {"volume.recover_drill", api_volume_recover_drill, API_ON_NODE, NODE_RIGHT_ALL, false, API_GROWS,

@@ -1,5 +1,6 @@
 /* Mounts: volumes as directories of this machine. */
 #include "services/api/methods.h"
+#include "services/api/volume_origin.h"
 
 #include "daemon/audit/audit.h"
 #include "fs/mount/mount.h"
@@ -164,6 +165,8 @@ static int get_shared(struct api_call *call, struct node_mount_options *options)
     const int code =
         API_PARAMS(call, API_BOOL("shared", &options->shared),
                    API_UINT("cache_time_ms", &options->cache_time_ms, MOUNT_WORDS_CACHE_TIME_MS_MAX));
+    if (code == 0 && options->shared && gossip_origin_is(api_call_volume(call)))
+        return api_call_fail(call, REPLICA_E_INVALID, MOUNT_WORDS_ORIGIN_NOT_SHARED);
     if (code != 0 ||
         (options->shared
              ? mount_words_check_shared(&options->version, options->manual, options->follow, message)
@@ -257,7 +260,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
         get_read_timeout(call, &options) != 0 || get_follow(call, &options) != 0 ||
         get_shared(call, &options) != 0 || get_container_options(call, &options) != 0)
         return;
-    options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST;
+    options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST || gossip_origin_is(volume);
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
         (!options.read_only && api_params_await_peers(call) != 0) ||
         (!api_params_has(call, "fd") && check_path_right(call) != 0) ||
@@ -367,6 +370,10 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
     api_pack_uint(out, "voters", volume == NULL ? 0 : volume->configuration.voters_n);
     api_pack_uint(out, "voters_alive",
                   volume == NULL ? 0 : node_alarm_alive_voters(api_node(call->api), &volume->configuration));
+    api_volume_origin_pack(out, volume);
+    api_volume_origin_pack_listing(
+        out, gossip_origin_is(volume) && view->options.version.kind == REPLICA_VIEW_LATEST ? replica : NULL,
+        view->options.snapshot);
     api_pack_bool(out, "tag_moved",
                   has_tag_moved(&view->options, replica) ||
                       gossip_partial_is_outdated(api_peer(call), mounted));

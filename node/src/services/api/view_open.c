@@ -8,6 +8,7 @@
 #include "services/api/program.h"
 #include "services/api/rescue.h"
 #include "services/api/view_keep.h"
+#include "services/api/volume_origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -97,7 +98,8 @@ static int read_opening(struct api_call *call, struct opening *opening, uint32_t
     if (code == 0)
         code = API_PARAMS(call, API_BOOL("read_only", &read_only), API_BOOL("auto", &automatic),
                           API_BOOL("local", &opening->local), API_BOOL("owns_volume", &owns));
-    read_only = read_only || opening->at.kind != REPLICA_VIEW_LATEST;
+    read_only =
+        read_only || opening->at.kind != REPLICA_VIEW_LATEST || gossip_origin_is(api_call_volume(call));
     opening->private = opening->label[0] == '\0';
     if (code == 0 && owns)
         code = check_owning(call, opening);

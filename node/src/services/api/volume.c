@@ -5,6 +5,7 @@
 #include "services/api/methods.h"
 #include "services/api/tag_list.h"
 #include "services/api/volume_bucket.h"
+#include "services/api/volume_origin.h"
 
 #include "replica/bookkeeping.h"
 #include "replica/catalog.h"
@@ -250,7 +251,7 @@ static int read_creation(struct api_call *call, struct creating *creating)
     return 0;
 }
 
-void api_volume_create(struct api_call *call)
+static void create_ordinary(struct api_call *call)
 {
     struct creating *creating = api_call_state(call, sizeof *creating, free);
     API_TASK (call) {
@@ -265,6 +266,11 @@ void api_volume_create(struct api_call *call)
             call->code = REPLICA_E_INVALID;
         reply_created(call);
     }
+}
+
+void api_volume_create(struct api_call *call)
+{
+    (api_params_has(call, "origin") ? api_volume_resolve_create : create_ordinary)(call);
 }
 
 /* Other changes */
@@ -365,7 +371,9 @@ static size_t collect_warnings(struct api_call *call, const struct gossip_volume
     size_t n = 0, dead = 0;
     for (size_t i = 0; i < volume->configuration.voters_n; i++)
         dead += !gossip_member_is_alive(member, &volume->configuration.voters[i]);
-    if (code != 0)
+    if (code == REPLICA_E_UNLISTED)
+        ret_warnings[n++] = "the origin has no complete listing; `remora refresh` makes one";
+    else if (code != 0)
         ret_warnings[n++] =
             "no majority of the voters answered: these figures are from this node, and may be stale";
     if (dead > 0)
@@ -384,7 +392,7 @@ static bool is_kept(struct api_call *call, const struct gossip_volume *volume)
     gossip_member_self(gossip_peer_member(api_peer(call)), &self);
     for (size_t i = 0; i < volume->configuration.voters_n; i++)
         kept = kept || replica_id_equal(&volume->configuration.voters[i], &self.store);
-    return kept && volume->bucket.address[0] == '\0';
+    return kept && !gossip_origin_is(volume) && volume->bucket.address[0] == '\0';
 }
 
 /* A lean replica has only the pointers of the tags, which state the sizes of their trees. */
@@ -496,6 +504,7 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     api_pack_uint(&call->result, "log_commits", state->ordered_seq - state->base_seq);
     api_pack_uint_or_nil(&call->result, "last_commit_ms", state->last_commit_ms != 0, state->last_commit_ms);
     api_pack_bin(&call->result, "state_hash", state->totals.state_hash, REPLICA_HASH_SIZE);
+    api_volume_origin_pack_listing(&call->result, replica, state->applied_seq);
     api_pack_bool(&call->result, "lean", state->is_lean);
     api_pack_bool(&call->result, "kept", is_kept(call, volume));
     api_pack_bool(&call->result, "damage", knows_damage(call, replica));

@@ -2,6 +2,7 @@
 #include "services/api/feature.h"
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
+#include "services/api/volume_origin.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -106,6 +107,7 @@ void api_volume_settings_pack(struct api_pack *out, const struct gossip_volume *
         api_pack_bool(out, SAFEGUARDS[i].key, (volume->safeguards & SAFEGUARDS[i].bit) != 0);
     api_pack_bool(out, "shared_tags", (volume->features & GOSSIP_FEATURE_SHARED_TAGS) != 0);
     api_volume_bucket_pack(out, volume);
+    api_volume_origin_pack(out, volume);
 }
 
 void api_volume_set(struct api_call *call)
@@ -115,13 +117,15 @@ void api_volume_set(struct api_call *call)
     struct gossip_settings *settings = &request.control.settings;
     API_TASK (call) {
         if (read_settings(call, settings) != 0 ||
+            api_volume_origin_read_change(call, &request.control) != 0 ||
             read_shared_tags(call, api_call_volume(call)->features, &request.control) != 0)
             return;
         if (request.control.features == 0 && !settings->has_history && !settings->has_frees_history &&
             (settings->safeguards_on | settings->safeguards_off) == 0) {
-            api_call_fail(call, REPLICA_E_INVALID,
-                          "volume.set: no setting was given; pass `history_ms`, `free_history`, "
-                          "`require_encryption`, `audit` or `shared_tags`");
+            api_call_fail(
+                call, REPLICA_E_INVALID,
+                "volume.set: no setting was given; pass `history_ms`, `free_history`, "
+                "`require_encryption`, `audit`, `shared_tags`, `refresh_ms`, `trust` or `distrust`");
             return;
         }
         API_AWAIT(call, api_request_await(call, &request));

@@ -569,7 +569,16 @@ int cli_args_parse(const struct cli_verb *verbs, size_t verbs_n, int argc, char 
         return -1;
     if (ret_args->verb == NULL || ret_args->verb->run == NULL || cli_args_find(ret_args, "help") != NULL)
         return 0;
-    return refuse_options(&parser) == 0 ? check_words(&parser) : -1;
+    if (refuse_options(&parser) != 0)
+        return -1;
+    for (size_t i = 0; i < ret_args->words_n; i++)
+        ret_args->has_origins |= cli_url_is_origin(ret_args, i);
+    return ret_args->has_origins ? 0 : check_words(&parser);
+}
+
+int cli_args_check(struct cli_args *args, char ret_message[CLI_MESSAGE_MAX])
+{
+    return check_words(&(struct parser){.args = args, .message = ret_message});
 }
 
 void cli_args_close(struct cli_args *args)
@@ -580,6 +589,10 @@ void cli_args_close(struct cli_args *args)
     free(args->volume);
     free(args->target_volume);
     args->volume = NULL;
+    while (args->resolved_n > 0)
+        free(args->resolved[--args->resolved_n]);
+    free(args->resolved);
+    args->resolved = NULL;
     free(args->urls);
     args->urls = NULL;
     free(args->words);

@@ -71,6 +71,11 @@ struct cli_args {
     char *volume;        /* ours, and the first word, if that was "VOL:PATH" */
     char *target_volume; /* ours: of the last word of `cp`, if that names another volume or version */
     char *urls;          /* ours: the words that URLs were rewritten to */
+    /* Some words are s3:// or hf:// URLs. The caller must resolve them, and then call cli_args_check. */
+    bool has_origins;
+    const char *origin; /* the first word as it was written, if it was such a URL */
+    char **resolved;    /* ours: the words that have replaced them */
+    size_t resolved_n;
 };
 
 /* Options that every verb takes. */
@@ -80,6 +85,7 @@ extern const struct cli_option CLI_GLOBAL_OPTIONS[];
  * is to be closed either way. */
 int cli_args_parse(const struct cli_verb *verbs, size_t verbs_n, int argc, char **argv,
                    struct cli_args *ret_args, char ret_message[CLI_MESSAGE_MAX]);
+int cli_args_check(struct cli_args *args, char ret_message[CLI_MESSAGE_MAX]);
 void cli_args_close(struct cli_args *args);
 
 /* The verb of that name, whose second word (or NULL) is not looked at if the first is no group. NULL: there is

@@ -1,6 +1,7 @@
 #include "tools/cli/cli.h"
 
 #include "tools/cli/verbs.h"
+#include "tools/cli/volume/origin.h"
 
 #include <errno.h>
 #include <signal.h>
@@ -197,7 +198,9 @@ static int run(struct cli *cli)
     cli->terminal = isatty(STDOUT_FILENO) == 1;
     cli->errors_on_terminal = isatty(STDERR_FILENO) == 1;
     cli->timeout_ms = (uint32_t)cli_number(cli, "timeout", CLI_TIMEOUT_MS);
-    code = cli->args.verb->run(cli);
+    code = cli->args.has_origins ? cli_resolve_args(cli) : 0;
+    if (code == 0)
+        code = cli->args.verb->run(cli);
     cli_progress_hide(&cli->progress);
     cli_disconnect(cli);
     return code;

@@ -119,6 +119,31 @@ static bool is_remote(const struct cli_args *args, size_t at)
     return strstr(args->verb->arguments, "PATH") != NULL || strstr(args->verb->arguments, "DST") != NULL;
 }
 
+static bool takes_volume(const struct cli_verb *verb)
+{
+    return (strstr(verb->arguments, "VOL") != NULL || strstr(verb->arguments, "NAME") != NULL) &&
+           verb->words_max != CLI_COMMAND;
+}
+
+/* After a volume's name, such a word has always been a path. */
+bool cli_url_is_origin(const struct cli_args *args, size_t at)
+{
+    if (!origin_word_is(args->words[at]) || !takes_volume(args->verb) || is_command(args, "import") ||
+        is_command(args, "volume create") || is_command(args, "volume recover"))
+        return false;
+    return at == 0 || (at == 1 && is_command(args, "diff")) ||
+           (is_remote(args, at) && (args->origin != NULL || origin_word_is(args->words[0])));
+}
+
+bool cli_url_takes_path(const struct cli_args *args, size_t at)
+{
+    const char *usage = args->verb->arguments;
+    if (is_command(args, "diff"))
+        return at > 1;
+    return strstr(usage, "PATH") != NULL || strstr(usage, "SUB") != NULL || strstr(usage, "REMOTE") != NULL ||
+           strstr(usage, "SRC") != NULL;
+}
+
 int cli_url_rewrite(struct cli_args *args, size_t n, char ret_message[CLI_MESSAGE_MAX])
 {
     struct rewriter rewriter = {.args = args, .message = ret_message};
@@ -126,9 +151,7 @@ int cli_url_rewrite(struct cli_args *args, size_t n, char ret_message[CLI_MESSAG
     int code = 0;
     for (size_t i = 0; i < n; i++)
         size += is_url(args->words[i]) ? strlen(args->words[i]) : 0;
-    if (size == 0 ||
-        (strstr(args->verb->arguments, "VOL") == NULL && strstr(args->verb->arguments, "NAME") == NULL) ||
-        args->verb->words_max == CLI_COMMAND)
+    if (size == 0 || !takes_volume(args->verb))
         return 0;
     rewriter.unused = args->urls = malloc(size);
     if (args->urls == NULL) {

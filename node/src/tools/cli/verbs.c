@@ -95,6 +95,9 @@ static const struct cli_option VOLUME_SET[] = {
     {0, "audit", CLI_OPTIONAL, NULL,
      "record every access to the volume in the audit log; append =off to stop"},
     {0, "shared-tags", CLI_OPTIONAL, NULL, "store only what changed since the previous tag"},
+    {0, "refresh", CLI_TEXT, "TIME|off", "list the origin again at this interval, such as 5m"},
+    {0, "trust", CLI_TEXT, "ID|FILE", "accept the origin's data from nodes with this scoped credential"},
+    {0, "distrust", CLI_TEXT, "ID|FILE", "stop accepting data from those nodes"},
     END,
 };
 static const struct cli_option VOLUME_CREATE[] = {
@@ -112,6 +115,12 @@ static const struct cli_option VOLUME_CREATE[] = {
     {0, "bucket", CLI_TEXT, "URL", "keep the volume's data under s3://BUCKET/PREFIX, which must be empty"},
     {0, "no-bucket", CLI_FLAG, NULL, "keep the data on the voters, even if the node has a default bucket"},
     {0, "encrypt", CLI_FLAG, NULL, "encrypt the bucket with the storage nodes' --bucket-key"},
+    {0, "origin", CLI_TEXT, "URL", "show s3://BUCKET/PREFIX or hf://OWNER/NAME in place, read-only"},
+    {0, "profile", CLI_TEXT, "NAME", "read the origin with this AWS profile of each node"},
+    {0, "anonymous", CLI_FLAG, NULL, "read the origin without credentials"},
+    {0, "include", CLI_TEXT, "PATTERN", "show only paths that match a gitignore pattern (repeatable)"},
+    {0, "refresh", CLI_TEXT, "TIME|off", "list the origin again at this interval, such as 5m"},
+    {0, "no-list", CLI_FLAG, NULL, "leave the origin's first listing to `remora refresh`"},
     END,
 };
 static const struct cli_option VOLUME_CLONE[] = {
@@ -582,6 +591,8 @@ const struct cli_verb CLI_VERBS[] = {
      ":follow=warm, :shared, :verify, and :timeout=S. A read whose data is unreachable waits for that\n"
      "timeout, or else for --timeout. With :shared, a closed file is visible at once in all shared mounts,\n"
      "as a job on several machines expects; :cache-time=1s makes its lookups cheaper.\n\n"
+     "VOL can be s3://BUCKET/PREFIX or hf://OWNER/NAME, which the node reads in place with its "
+     "credentials.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"
@@ -600,6 +611,8 @@ const struct cli_verb CLI_VERBS[] = {
      "Any program can use the mount. DIR is created if it does not exist. Other nodes see local changes\n"
      "after a commit (`remora commit DIR`), and the mount shows their commits after a reload\n"
      "(`remora reload DIR`), or at once with --follow.\n\n"
+     "VOL can be s3://BUCKET/PREFIX or hf://OWNER/NAME, which the node reads in place with its "
+     "credentials.\n\n"
      "--timeout also applies to the programs that use the mount: a read whose data is unreachable waits\n"
      "that long, and then fails. For a mapped file, a failed read is a SIGBUS.",
      MOUNT, 2, 2, cli_verb_mount},

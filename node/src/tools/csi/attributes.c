@@ -33,6 +33,10 @@ static bool read_id(const char *value, uint32_t *ret_id)
 
 static bool read_volume_name(const char *value, struct csi_attributes *attributes)
 {
+    if (origin_word_is(value)) {
+        attributes->url = value;
+        return true;
+    }
     snprintf(attributes->word.volume, sizeof attributes->word.volume, "%s", value);
     return gossip_volume_name_valid(value, strlen(value));
 }
@@ -110,7 +114,8 @@ static const struct attribute {
     const char *expected;
     bool chooses_data;
 } ATTRIBUTES[] = {
-    {CSI_ATTRIBUTES_VOLUME, read_volume_name, "the name of a volume, without a tag or a path", true},
+    {CSI_ATTRIBUTES_VOLUME, read_volume_name,
+     "the name of a volume, without a tag or a path, or an s3:// or hf:// URL", true},
     {"tag", read_tag, "a tag, a commit id or a time such as 20270131T120000Z", true},
     {"subPath", read_sub_path, "a directory inside the volume", true},
     {"follow", read_following, "true, false or warm", false},
@@ -160,6 +165,10 @@ static enum csi_status read_pair(struct csi_call *call, const Csi__Pair *pair, b
 
 static int check_sharing(const struct csi_attributes *attributes, char ret_message[MOUNT_WORDS_MESSAGE_MAX])
 {
+    if (attributes->url != NULL) {
+        strcpy(ret_message, MOUNT_WORDS_ORIGIN_NOT_SHARED);
+        return REPLICA_E_INVALID;
+    }
     return mount_words_check_shared(&attributes->word.version, attributes->manual, attributes->follow,
                                     ret_message);
 }
@@ -250,7 +259,8 @@ static enum csi_status apply_access(struct csi_call *call, const Csi__PublishReq
     uint32_t gid;
     const bool is_version = attributes->word.version.kind != REPLICA_VIEW_LATEST;
     char message[MOUNT_WORDS_MESSAGE_MAX];
-    attributes->read_only = request->read_only || is_reader(request->access) || is_version;
+    attributes->read_only =
+        request->read_only || is_reader(request->access) || is_version || attributes->url != NULL;
     if (!attributes->says_shared && check_sharing(attributes, message) == 0)
         attributes->shared = mode == MODE_MANY_WRITERS;
     if (mount_words_check_cache_time(attributes->cache_time_ms, attributes->shared, message) != 0)
@@ -272,7 +282,7 @@ enum csi_status csi_attributes_read(struct csi_call *call, const Csi__PublishReq
     if (csi_attributes_check_access(call, request->access) != CSI_OK ||
         read_pairs(call, request->attributes, request->n_attributes, false, ret_attributes) != CSI_OK)
         return CSI_INVALID_ARGUMENT;
-    if (ret_attributes->word.volume[0] == '\0')
+    if (ret_attributes->word.volume[0] == '\0' && ret_attributes->url == NULL)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT,
                              "the attribute volume is missing; name the Remora volume in volumeAttributes");
     return apply_access(call, request, ret_attributes);

@@ -12,6 +12,7 @@
 
 struct csi_attributes {
     struct version_word word; /* the volume, and its tag or other version */
+    const char *url;          /* s3:// or hf://, in place of the volume; borrowed from the request, or NULL */
     char sub[REPLICA_PATH_MAX + 1];
     enum node_mount_follow follow;
     bool read_only, manual, verifies, shared;

@@ -3,10 +3,12 @@
 
 #include "fs/mount/mount.h"
 #include "platform/process/log.h"
+#include "tools/cli/paths/path.h"
 #include "tools/csi/grant.h"
 #include "tools/csi/sharing.h"
 
 #include <errno.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -81,16 +83,53 @@ static enum csi_status make_mount(struct csi_call *call, const Csi__PublishReque
     return status;
 }
 
+/* Only an administrator writes a PersistentVolume. A Secret limits it to what that credential may read, so it creates nothing. */
+static enum csi_status resolve_url(struct csi_call *call, const Csi__PublishRequest *request,
+                                   struct csi_attributes *attributes)
+{
+    char sub[sizeof attributes->sub];
+    if (csi_grant_is_inline(request))
+        return csi_call_fail(call, CSI_PERMISSION_DENIED,
+                             "an inline volume cannot name a URL; use a PersistentVolume, or the name from "
+                             "`remora volume create NAME --origin URL`");
+    const enum csi_status status = csi_call_node(
+        call, "volume.resolve",
+        FIELDS(field_text("url", attributes->url), field_bool("create", request->n_secrets == 0)));
+    if (status != CSI_OK)
+        return status;
+    snprintf(attributes->word.volume, sizeof attributes->word.volume, "%s",
+             cli_value_text(call->answer, "name"));
+    strcpy(sub, attributes->sub);
+    if (cli_path_join(cli_value_text(call->answer, "path"), sub, attributes->sub, sizeof sub) != 0)
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the attribute subPath is too long");
+    return csi_call_node(call, "volume.refresh",
+                         FIELDS(field_text("name", attributes->word.volume), field_bool("if_missing", true)));
+}
+
+/* A URL is not resolved again, because it may belong to another volume by now. */
+static bool shows_same_data(const struct cli_value *mount, const struct csi_attributes *attributes)
+{
+    char shown[sizeof attributes->sub + ORIGIN_WORD_MAX + 1], wanted[sizeof shown];
+    struct origin_word word;
+    if (attributes->url == NULL)
+        return strcmp(cli_value_text(mount, "volume"), attributes->word.volume) == 0 &&
+               strcmp(cli_value_text(mount, "sub"), attributes->sub) == 0;
+    return origin_word_parse(attributes->url, &word) == NULL &&
+           cli_path_join(word.url, attributes->sub, wanted, sizeof wanted) == 0 &&
+           cli_path_join(cli_value_text(cli_value_get(mount, "origin"), "url"), cli_value_text(mount, "sub"),
+                         shown, sizeof shown) == 0 &&
+           strcmp(shown, wanted) == 0;
+}
+
 static enum csi_status compare_mount(struct csi_call *call, const struct cli_value *mount,
                                      const struct csi_attributes *attributes)
 {
-    if (strcmp(cli_value_text(mount, "volume"), attributes->word.volume) == 0 &&
+    if (shows_same_data(mount, attributes) &&
         strcmp(cli_value_text(mount, "at"), attributes->word.version.text) == 0 &&
-        strcmp(cli_value_text(mount, "sub"), attributes->sub) == 0 &&
         strcmp(cli_value_text(mount, "follow"), mount_words_follow_name(attributes->follow)) == 0 &&
         cli_value_bool(mount, "shared") == attributes->shared &&
         cli_value_number(mount, "cache_time_ms") == attributes->cache_time_ms &&
-        cli_value_bool(mount, "read_only") == attributes->read_only)
+        cli_value_bool(mount, "read_only") == (attributes->read_only || cli_value_has(mount, "origin")))
         return CSI_OK;
     return csi_call_fail(call, CSI_ALREADY_EXISTS,
                          "the volume %s is mounted at the target with other options",
@@ -123,8 +162,7 @@ static enum csi_status end_if_unused(struct csi_call *call, const struct csi_tar
  * with the uncommitted changes of the old one. A restarted kubelet repeats the call for running pods, whose credentials may have
  * expired since, so only a new mount needs a grant. */
 static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishRequest *request,
-                                      const struct csi_target *target,
-                                      const struct csi_attributes *attributes)
+                                      const struct csi_target *target, struct csi_attributes *attributes)
 {
     const struct cli_value *mount;
     enum csi_target_state state = CSI_TARGET_UNMOUNTED;
@@ -144,7 +182,10 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
         return csi_call_fail(call, CSI_FAILED_PRECONDITION,
                              "the cache node of %s is too old for cacheTime; upgrade it",
                              call->options->machine);
-    status = csi_grant_check(call, request, attributes);
+    if (attributes->url != NULL)
+        status = resolve_url(call, request, attributes);
+    if (status == CSI_OK)
+        status = csi_grant_check(call, request, attributes);
     if (status != CSI_OK)
         return status;
     status = is_served ? end_if_unused(call, target) : unmount_dead(call, target);

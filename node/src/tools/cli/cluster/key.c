@@ -1,5 +1,5 @@
 /* `remora key list` and `remora key revoke`. */
-#include "tools/cli/cli.h"
+#include "tools/cli/cluster/key.h"
 
 #include "backends/credential/lineage.h"
 #include "backends/credential/revoked.h"
@@ -165,8 +165,7 @@ static int check_cluster_key(struct cli *cli, const char *path, const struct rep
         return code;
     return cli_fail(
         CLI_REFUSED,
-        "%s belongs to a cluster key that no node of this cluster uses; to revoke it anyway, give its id",
-        path);
+        "%s belongs to a cluster key that no node of this cluster uses; to use it anyway, give its id", path);
 }
 
 static int resolve_key_file(struct cli *cli, const char *path, struct target *target)
@@ -186,9 +185,9 @@ static int resolve_key_file(struct cli *cli, const char *path, struct target *ta
     replica_id_format(&lineage->keys[lineage->n - 1].id, target->id);
     memcpy(target->name, lineage->keys[lineage->n - 1].name, sizeof target->name);
     if (node_keyring_count(keyring) > 1)
-        code = cli_fail(CLI_REFUSED,
-                        "%s has several keys; revoke each by the id that `remora key list %s` shows", path,
-                        path);
+        code =
+            cli_fail(CLI_REFUSED, "%s has several keys; name each by the id that `remora key list %s` shows",
+                     path, path);
     else
         code = check_cluster_key(cli, path, &lineage->keys[0].id);
     node_keyring_destroy(&keyring);
@@ -214,6 +213,14 @@ static int resolve_credential(struct cli *cli, const char *word, struct target *
     cli_warn("no node is known to use %s; compare the id with `remora key list FILE`", word);
     memcpy(target->id, word, ID_TEXT);
     return 0;
+}
+
+int cli_key_find(struct cli *cli, const char *word, struct replica_id *ret_id)
+{
+    struct target target = {.is_ambiguous = false};
+    const int code = resolve_credential(cli, word, &target);
+    (void)replica_id_parse(target.id, ret_id);
+    return code;
 }
 
 /* The cluster key is used here, and never sent to the node. */

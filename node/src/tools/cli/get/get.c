@@ -48,7 +48,10 @@ static bool local_is_directory(const char *path)
 /* LOCAL, or LOCAL/name if that is a directory. */
 static int choose_target(struct get *get, const char *local)
 {
-    const char *name = get->remote.size == 0 ? get->cli->args.words[0] : cli_path_last(get->remote.text);
+    const struct cli_args *args = &get->cli->args;
+    char root[REPLICA_NAME_MAX + 1] = "";
+    (void)cli_path_base(args->origin != NULL ? args->origin : args->words[0], root, sizeof root);
+    const char *name = get->remote.size == 0 ? root : cli_path_last(get->remote.text);
     size_t n = strlen(local);
     bool slash = n > 1 && local[n - 1] == '/', into = local_is_directory(local);
     if (slash && !into && get->entry.kind != REMORA_DIRECTORY)

@@ -361,7 +361,8 @@ int cli_verb_mount(struct cli *cli)
         (void)rmdir(cli->args.words[1]);
     if (code != 0)
         return code;
-    cli_say(cli, "%s is mounted at %s", cli->args.words[0], target.path);
+    cli_say(cli, "%s is mounted at %s", cli->args.origin != NULL ? cli->args.origin : cli->args.words[0],
+            target.path);
     cli_print_json(cli, FIELDS(field_text("volume", target.volume), field_text("sub", target.sub),
                                field_text("path", target.path)));
     return 0;

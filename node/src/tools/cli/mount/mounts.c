@@ -1,5 +1,6 @@
 /* remora mounts: the mounts that the node serves. */
 #include "tools/cli/cli.h"
+#include "tools/cli/volume/origin.h"
 
 #include <string.h>
 
@@ -94,6 +95,7 @@ static void print_table(const struct cli_value *list)
         const char *problem = cli_value_label(mount, "follow_problem");
         read_row(mount, &row);
         print_row(&row, widths);
+        cli_origin_print_mount(mount);
         if (lacks_quorum(mount))
             printf("  no quorum: this node reaches %llu of %llu voters, so %s; see `remora doctor`\n",
                    cli_value_number(mount, "voters_alive"), cli_value_number(mount, "voters"),

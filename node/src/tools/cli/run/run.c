@@ -8,6 +8,7 @@
 #include "tools/cli/run/command.h"
 #include "tools/cli/run/enclosure.h"
 #include "tools/cli/view.h"
+#include "tools/cli/volume/origin.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -410,6 +411,9 @@ int cli_verb_run(struct cli *cli)
         code = choose_label(&run);
     if (code == 0)
         code = cli_connect(cli);
+    for (size_t i = 0; i < run.n && code == 0; i++)
+        if (run.places[i].words.url[0] != '\0')
+            code = cli_resolve_mount(cli, &run.places[i].words);
     for (size_t i = 0; i < run.n && code == 0; i++)
         code = open_place(&run, i);
     for (size_t i = 0; i < run.n && code == 0; i++)

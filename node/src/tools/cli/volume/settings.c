@@ -113,8 +113,7 @@ void cli_settings_tell(const struct cli *cli, const char *volume, const struct c
                     settings->switches[i].is_on ? SWITCHES[i].on : SWITCHES[i].off, volume);
 }
 
-/* Prints a duration as --history accepts it: "1d12h". */
-static void print_duration(uint64_t ms)
+void cli_settings_print_duration(uint64_t ms)
 {
     if (ms == 0)
         putchar('0');
@@ -130,15 +129,15 @@ static void print_default(const struct cli_value *retention)
     if (retention == NULL)
         return;
     printf(": ");
-    print_duration(cli_value_number(retention, "min_ms"));
+    cli_settings_print_duration(cli_value_number(retention, "min_ms"));
     if (cli_value_has(retention, "bounded_ms")) {
         printf("; ");
-        print_duration(cli_value_number(retention, "bounded_ms"));
+        cli_settings_print_duration(cli_value_number(retention, "bounded_ms"));
         printf(" while the history is within %s", CLI_SIZE(cli_value_number(retention, "bounded_size")));
     }
     if (cli_value_has(retention, "share")) {
         printf("; ");
-        print_duration(cli_value_number(retention, "max_ms"));
+        cli_settings_print_duration(cli_value_number(retention, "max_ms"));
         printf(" while the history is within %llu%% of the size", cli_value_number(retention, "share"));
     }
 }
@@ -149,7 +148,7 @@ void cli_settings_print(const struct cli_value *volume)
         return;
     printf("retention     ");
     if (cli_value_has(volume, "history_ms"))
-        print_duration(cli_value_number(volume, "history_ms"));
+        cli_settings_print_duration(cli_value_number(volume, "history_ms"));
     else
         print_default(cli_value_has(volume, "retention") ? cli_value_get(volume, "retention") : NULL);
     putchar('\n');

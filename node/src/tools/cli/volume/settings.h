@@ -26,5 +26,7 @@ int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings
 void cli_settings_tell(const struct cli *cli, const char *volume, const struct cli_settings *settings);
 /* Prints the lines of `volume info` for the settings of a volume. An older node reports none. */
 void cli_settings_print(const struct cli_value *volume);
+/* Prints a duration as the options accept it: "1d12h". */
+void cli_settings_print_duration(uint64_t ms);
 
 #endif

@@ -5,6 +5,7 @@
 #include "tools/cli/volume/bucket.h"
 #include "tools/cli/volume/collect.h"
 #include "tools/cli/volume/free_history.h"
+#include "tools/cli/volume/origin.h"
 #include "tools/cli/volume/settings.h"
 #include "tools/cli/volume/space.h"
 
@@ -17,6 +18,8 @@ int cli_verb_volume_create(struct cli *cli)
     const char *name = cli->args.words[0];
     uint64_t version = cli_number(cli, "version", 0), voters = cli_number(cli, "voters", 0);
     struct cli_settings settings;
+    struct cli_origin_options origin;
+    struct cli_value *volume = NULL;
     int code;
     if (cli_flag(cli, "version") && version != 1 && version != 2)
         return cli_fail(CLI_REFUSED, "--version must be 1 or 2");
@@ -27,16 +30,24 @@ int cli_verb_volume_create(struct cli *cli)
         code = cli_bucket_check_options(cli);
     if (code == 0)
         code = cli_settings_check_node(cli, &settings);
+    if (code == 0)
+        code = cli_origin_parse(cli, &origin);
     if (code != 0)
         return code;
     /* Without a version, a new volume gets 2, and one that exists may have any. */
-    code = cli_call_print(cli, "volume.create",
-                          FIELDS(field_text("name", name), field_bool("encrypt", cli_flag(cli, "encrypt")),
-                                 cli_bucket_field(cli), field_group(settings.params),
-                                 field_bool("if_missing", cli_flag(cli, "if-missing")),
-                                 field_if(version != 0, field_uint("version", version)),
-                                 field_if(voters != 0, field_uint("voters", voters))),
-                          NULL);
+    code = cli_call_method(cli, "volume.create",
+                           FIELDS(field_text("name", name), field_bool("encrypt", cli_flag(cli, "encrypt")),
+                                  cli_bucket_field(cli), field_group(origin.params),
+                                  field_group(settings.params),
+                                  field_bool("if_missing", cli_flag(cli, "if-missing")),
+                                  field_if(version != 0, field_uint("version", version)),
+                                  field_if(voters != 0, field_uint("voters", voters))),
+                           &volume);
+    if (code == 0 && origin.is_given && !cli_flag(cli, "no-list"))
+        code = cli_resolve_list(cli, name, !cli_flag(cli, "if-missing"));
+    if (code == 0)
+        cli_print_answer(cli, volume);
+    cli_value_destroy(&volume);
     if (code == 0)
         cli_say(cli, cli_flag(cli, "if-missing") ? "volume %s exists" : "volume %s is created", name);
     return code;
@@ -46,17 +57,24 @@ int cli_verb_volume_set(struct cli *cli)
 {
     const char *name = cli->args.words[0];
     struct cli_settings settings;
+    struct cli_origin_options origin;
     int code = cli_settings_parse(cli, &settings);
-    if (code == 0 && settings.feature == NULL)
-        code = cli_fail(CLI_REFUSED, "no setting was given; use --history, --free-history, "
-                                     "--require-encryption, --audit or --shared-tags");
+    if (code == 0)
+        code = cli_origin_parse(cli, &origin);
+    if (code == 0 && settings.feature == NULL && !origin.is_given)
+        code = cli_fail(CLI_REFUSED,
+                        "no setting was given; use --history, --free-history, "
+                        "--require-encryption, --audit, --shared-tags, --refresh, --trust or --distrust");
     if (code == 0)
         code = cli_settings_check_node(cli, &settings);
     if (code == 0)
-        code = cli_call_print(cli, "volume.set",
-                              FIELDS(field_text("name", name), field_group(settings.params)), NULL);
+        code = cli_call_print(
+            cli, "volume.set",
+            FIELDS(field_text("name", name), field_group(settings.params), field_group(origin.params)), NULL);
     if (code == 0)
         cli_settings_tell(cli, name, &settings);
+    if (code == 0 && origin.is_given)
+        cli_say(cli, "the origin settings of volume %s are changed", name);
     return code;
 }
 
@@ -144,6 +162,7 @@ static void print_info(const struct cli *cli, const struct cli_value *info)
     print_time("last commit", cli_value_number(info, "last_commit_ms"));
     cli_settings_print(info);
     cli_bucket_print(info);
+    cli_origin_print(info);
     printf("features      %s", cli_value_count(info, "features") == 0 ? "none" : "");
     cli_print_names(info, "features", "", ",");
     putchar('\n');

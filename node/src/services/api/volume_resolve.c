@@ -1,0 +1,237 @@
+/* Finds or creates the volume of a URL. Only recorded origins are compared, because any writer can take a name. The registry
+ * refuses a second volume with the same origin, so concurrent creators get the same one. Clients request the first listing. */
+#include "services/api/volume_origin.h"
+
+#include "backends/origin/client.h"
+#include "platform/config/origin_word.h"
+#include "services/api/methods.h"
+
+#include <ctype.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define REGISTRY_COPY_MS 2000 /* twice the interval at which a node copies the registry */
+#define LABEL_MAX        40   /* bytes of a generated name that come from the URL */
+
+struct resolving {
+    struct origin_word word;
+    char name[GOSSIP_VOLUME_NAME_MAX + 2]; /* An overlong name is refused by its text. */
+    struct gossip_peer_request request;
+    struct s3_error error;
+    bool creates;
+};
+
+static int read_word(struct api_call *call, const char *key, struct origin_word *ret_word)
+{
+    char text[ORIGIN_WORD_MAX + 1];
+    if (API_PARAMS(call, API_NAME(key, text, sizeof text, API_REQUIRED)) != 0)
+        return REPLICA_E_INVALID;
+    const char *problem = origin_word_parse(text, ret_word);
+    return problem == NULL ? 0 : api_call_fail(call, REPLICA_E_INVALID, "%s", problem);
+}
+
+/* Creating */
+
+static bool read_patterns(struct replica_pack_reader *reader, char ret_lines[GOSSIP_ORIGIN_INCLUDE_MAX + 1])
+{
+    size_t count = 0, used = 0, n;
+    const char *text;
+    (void)replica_pack_read_array(reader, GOSSIP_ORIGIN_INCLUDE_MAX, &count);
+    for (size_t i = 0; i < count; i++) {
+        if (replica_pack_read_str(reader, GOSSIP_ORIGIN_INCLUDE_MAX, &text, &n) != 0 || n == 0 ||
+            used + (i > 0) + n > GOSSIP_ORIGIN_INCLUDE_MAX || memchr(text, '\0', n) != NULL)
+            return false;
+        used += (size_t)sprintf(ret_lines + used, "%s%.*s", i > 0 ? "\n" : "", (int)n, text);
+    }
+    return !reader->failed;
+}
+
+static int read_origin(struct api_call *call, const struct origin_word *word, struct gossip_origin *origin)
+{
+    struct replica_pack_reader patterns;
+    origin->kind = gossip_origin_kind_of(word->url);
+    snprintf(origin->url, sizeof origin->url, "%.*s", (int)word->origin_n, word->url);
+    if (API_PARAMS(call, API_NAME("profile", origin->profile, sizeof origin->profile),
+                   API_BOOL("anonymous", &origin->is_anonymous),
+                   API_UINT("refresh_ms", &origin->refresh_ms, GOSSIP_ORIGIN_REFRESH_MS_MAX)) != 0)
+        return REPLICA_E_INVALID;
+    if (api_params_find(call, "include", &patterns) && !read_patterns(&patterns, origin->include))
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "`include` must be a list of patterns with at most %d bytes in total",
+                             GOSSIP_ORIGIN_INCLUDE_MAX);
+    if (origin->profile[0] != '\0' && (origin->is_anonymous || origin->kind != GOSSIP_ORIGIN_S3))
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "a profile needs an s3:// origin that is not anonymous");
+    if (word->origin_n > GOSSIP_ORIGIN_URL_MAX || !gossip_origin_is_valid(origin))
+        return api_call_fail(
+            call, REPLICA_E_INVALID,
+            "an origin's URL has at most %d bytes, and its settings have no control characters",
+            GOSSIP_ORIGIN_URL_MAX);
+    return 0;
+}
+
+static int locate_origin(struct api_call *call)
+{
+    struct resolving *resolving = call->state;
+    return node_origin_client_locate(&resolving->request.control.settings.origin, &resolving->error);
+}
+
+/* Its outcome is that of the control log. */
+static void create_volume(struct api_call *call)
+{
+    struct resolving *resolving = call->state;
+    struct gossip_control_request *request = &resolving->request.control;
+    API_TASK (call) {
+        if (api_volume_origin_need_operator(call) != 0 || api_volume_settings_read_new(call, request) != 0 ||
+            read_origin(call, &resolving->word, &request->settings.origin) != 0)
+            return;
+        API_AWAIT(call, api_job(call, locate_origin));
+        if (call->code != 0) {
+            api_call_fail(call, call->code, "%s", resolving->error.message);
+            return;
+        }
+        resolving->request.kind = GOSSIP_PEER_CONTROL;
+        request->kind = GOSSIP_CONTROL_CREATE;
+        request->name = resolving->name;
+        API_AWAIT(call, api_request_await(call, &resolving->request));
+    }
+}
+
+static int read_named(struct api_call *call, struct resolving *resolving)
+{
+    struct gossip_control_request *request = &resolving->request.control;
+    bool encrypts = false, has_bucket = false;
+    if (read_word(call, "origin", &resolving->word) != 0 ||
+        API_PARAMS(call, API_NAME("name", resolving->name, sizeof resolving->name, API_REQUIRED),
+                   API_UINT("version", &request->version, 2),
+                   API_UINT("voters", &request->voters_wanted, GOSSIP_VOTERS_MAX),
+                   API_BOOL("if_missing", &request->if_missing), API_BOOL("encrypt", &encrypts),
+                   API_BOOL("bucket", &has_bucket, .must_be = "omitted for a volume with an origin")) != 0)
+        return REPLICA_E_INVALID;
+    if (!gossip_volume_name_valid(resolving->name, strlen(resolving->name)))
+        api_volume_fail_name(call, resolving->name);
+    else if (encrypts || has_bucket || request->version == 1)
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "a volume with an origin has version 2, and no bucket of its own");
+    else if (resolving->word.url[resolving->word.origin_n] != '\0')
+        api_call_fail(call, REPLICA_E_INVALID,
+                      "an origin is a whole repository; select files with --include, and write a slash in a "
+                      "revision as %%2F");
+    else
+        return 0;
+    return REPLICA_E_INVALID;
+}
+
+/* With if_missing, the log answers with any volume that has the origin. */
+static void reply_named(struct api_call *call, const struct resolving *resolving)
+{
+    const struct replica_id id = API_ANSWER(call, struct replica_id);
+    const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(api_peer(call)), &id);
+    const struct gossip_settings *wanted = &resolving->request.control.settings;
+    if (volume != NULL &&
+        (strcmp(volume->name, resolving->name) != 0 || (wanted->safeguards_on & ~volume->safeguards) != 0 ||
+         strcmp(volume->origin.profile, wanted->origin.profile) != 0 ||
+         volume->origin.is_anonymous != wanted->origin.is_anonymous))
+        api_call_fail(call, REPLICA_E_REFUSED,
+                      "volume %s already has this origin, but another name, other credentials or fewer "
+                      "safeguards; use that volume, or delete it first",
+                      volume->name);
+    else
+        api_volume_reply(call, volume);
+}
+
+void api_volume_resolve_create(struct api_call *call)
+{
+    struct resolving *resolving = api_call_state(call, sizeof *resolving, free);
+    API_TASK (call) {
+        if (read_named(call, resolving) != 0)
+            return;
+        API_AWAIT(call, api_task_call(call, create_volume));
+        if (call->code != 0)
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+        else
+            reply_named(call, resolving);
+    }
+}
+
+/* Resolving */
+
+/* "s3-llama-5f0c1e9a". The digits are random, so no rule or credential that was written earlier names the volume. */
+static void generate_name(struct resolving *resolving)
+{
+    const char *url = resolving->word.url,
+               *last = (const char *)memrchr(url, '/', resolving->word.origin_n) + 1;
+    char digits[2 * REPLICA_ID_SIZE + 1];
+    struct replica_id id;
+    int n = 0;
+    while (n < LABEL_MAX && (last[n] == '.' || gossip_volume_name_valid(last + n, 1)))
+        n++;
+    api_random_id(&id);
+    replica_id_format(&id, digits);
+    snprintf(resolving->name, sizeof resolving->name, "%.2s-%.*s-%.8s", url, n, last, digits);
+}
+
+/* Answers the call if the caller may read a volume with the URL. Other volumes are skipped, as if they did not exist. */
+static bool reply_resolved(struct api_call *call, const struct origin_word *word, bool is_new)
+{
+    struct origin_word rest = *word;
+    const struct gossip_volume *volume;
+    const char *path;
+    while ((volume = gossip_origin_resolve(gossip_peer_control(api_peer(call)), rest.url, &path)) != NULL) {
+        if (api_may(call, volume->name, NODE_RIGHT_READ)) {
+            path = word->url + strlen(volume->origin.url);
+            api_pack_cstr(&call->result, "path", path + (path[0] == '/'));
+            api_pack_bool(&call->result, "created", is_new);
+            api_volume_reply(call, volume);
+            return true;
+        }
+        *strrchr(rest.url, '/') = '\0';
+    }
+    return false;
+}
+
+/* If the key looks like a file, the advice names its directory. */
+static void fail_unresolved(struct api_call *call, int code, const struct origin_word *word)
+{
+    const char *slash = strrchr(word->url + ORIGIN_WORD_SCHEME_N, '/'),
+               *dot = slash == NULL ? NULL : strrchr(slash, '.');
+    const bool is_file =
+        gossip_origin_kind_of(word->url) == GOSSIP_ORIGIN_S3 && dot != NULL && isalpha((unsigned char)dot[1]);
+    api_call_fail(call, code,
+                  "no volume that you may read contains %.300s; an operator creates one with `remora volume "
+                  "create NAME --origin %.*s`",
+                  word->url, is_file ? (int)(slash - word->url) : (int)word->origin_n, word->url);
+}
+
+void api_volume_resolve(struct api_call *call)
+{
+    struct resolving *resolving = api_call_state(call, sizeof *resolving, free);
+    struct gossip_peer_request look_up = {.kind = GOSSIP_PEER_CONTROL, .control.kind = GOSSIP_CONTROL_LOOKUP};
+    API_TASK (call) {
+        if (read_word(call, "url", &resolving->word) != 0 ||
+            API_PARAMS(call, API_BOOL("create", &resolving->creates)) != 0 ||
+            api_params_await_cluster(call) != 0 || reply_resolved(call, &resolving->word, false))
+            return;
+        generate_name(resolving);
+        look_up.control.name = resolving->name;
+        /* Any look-up brings this node's registry up to date. A scoped node is denied it, and waits for its next copy. */
+        API_AWAIT(call, api_request_await(call, &look_up));
+        if (call->code == REPLICA_E_DENIED)
+            API_AWAIT(call, api_task_sleep(call, REGISTRY_COPY_MS));
+        if (reply_resolved(call, &resolving->word, false))
+            return;
+        if (call->code != 0 && call->code != REPLICA_E_NOTFOUND) {
+            api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                          "the URL could not be looked up, because the control log did not answer in time");
+        } else if (!resolving->creates || !api_volume_origin_is_operator(call)) {
+            fail_unresolved(call, resolving->creates ? REPLICA_E_DENIED : REPLICA_E_NOTFOUND,
+                            &resolving->word);
+        } else {
+            API_AWAIT(call, api_task_call(call, create_volume));
+            if (!reply_resolved(call, &resolving->word, call->code == 0))
+                api_call_fail_answer(call, NULL, call->code != 0 ? call->code : REPLICA_E_DELETED,
+                                     call->answer, call->code != 0 ? call->answer_n : 0);
+        }
+    }
+}

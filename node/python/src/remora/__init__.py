@@ -15,6 +15,7 @@ from .changes import Change, ChangedPaths, ChangeType, Watch
 from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Space, SpaceHolder, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .imports import ImportResult
+from .origins import Refresh
 from .purges import Purge, PurgeStatus
 from .recovery import Drill
 from .show import CommitChange, CommitDetails
@@ -43,6 +44,7 @@ __all__ = [
     "Pin",
     "Purge",
     "PurgeStatus",
+    "Refresh",
     "Space",
     "SpaceHolder",
     "Tag",

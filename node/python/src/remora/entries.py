@@ -74,6 +74,8 @@ class VolumeInfo:
     require_encryption: bool = False  # only nodes with encrypted storage may use it
     audit: bool = False  # nodes record accesses in their audit logs
     shared_tags: bool = False  # a new tag stores only what has changed
+    origin: str | None = None  # the s3:// or hf:// URL that it shows in place
+    listed_at: datetime | None = None  # when that was last listed
 
     @classmethod
     def of(cls, volume: dict[str, Any]) -> VolumeInfo:
@@ -93,6 +95,8 @@ class VolumeInfo:
             shared_tags=volume.get("shared_tags", False),
             features=list(volume.get("features", ())),
             bucket=(volume.get("bucket") or {}).get("url"),
+            origin=(volume.get("origin") or {}).get("url"),
+            listed_at=_time_of(volume["listing"]["time_ms"]) if volume.get("listing") else None,
         )
 
 

@@ -3,6 +3,8 @@ fsspec+remora://VOLUME/PATH.
 
     pandas.read_parquet("remora://tables/2026/part-0.parquet")
 
+remora://s3://BUCKET/KEY and remora://hf://OWNER/NAME/PATH read through the volume that has this origin.
+
 fsspec has no commit call. Each written file is therefore committed when it is closed, and mkdir, rm, mv and cp commit
 before they return. The files that a `with fs.transaction:` block writes are committed at its end, with one commit per
 volume, and not at all if the block raises.
@@ -29,7 +31,7 @@ from fsspec.core import get_compression  # type: ignore
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem  # type: ignore
 from fsspec.utils import stringify_path  # type: ignore
 
-from . import caches
+from . import caches, origins
 from .connection import default_socket
 from .edits import Edits, Place, error_at
 from .errors import Error, Invalid
@@ -194,9 +196,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                 text = text[len(prefix) :]
         return "/".join(name for name in text.split("/") if name not in ("", "."))
 
-    @classmethod
-    def _place(cls, path: Any) -> Place:
-        volume, _, inside = cls._strip_protocol(path).partition("/")
+    def _place(self, path: Any) -> Place:
+        volume, _, inside = self._strip_protocol(path).partition("/")
+        if origins.is_url(f"{volume}//"):  # One slash of the scheme has been stripped.
+            volume, inside = origins.resolve(self._socket, f"{volume}//{inside}")
         return Place(volume, inside)
 
     # Reading

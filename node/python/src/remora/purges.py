@@ -51,7 +51,7 @@ def purge(
         print(volume.purge("patients/4711.dcm", dry_run=True).shared)
     """
     answer = call(
-        self._socket, "volume.purge", name=self.name, path=str(path), recursive=recursive, force=force,
+        self._socket, "volume.purge", name=self.name, path=self._in_volume(path), recursive=recursive, force=force,
         equal=equal, missing=missing, dry_run=dry_run,
     )
     return Purge(

@@ -44,7 +44,7 @@ def at(self: Volume, version: str | datetime) -> Volume:
     """
     name = f"{volume_of(self.name)}@{format_time(version) if isinstance(version, datetime) else version}"
     check_version(self._socket, name)
-    return type(self)(name, self._socket, self._mount_options)
+    return type(self)(name, self._socket, self._mount_options, self._root)
 
 
 def tag(self: Volume, name: str, *, force: bool = False, if_at: str | None = None) -> None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from . import buckets, commits, entries, merges
+from . import buckets, commits, entries, merges, origins
 from .errors import Gone, Indeterminate, Invalid
 from .view import View, call
 
@@ -39,8 +39,10 @@ def _source(user: Volume, other: Volume | str) -> Iterator[View]:
     if not isinstance(other, str) and other._view.held and other._socket == user._socket:
         yield other._view
         return
-    name = other if isinstance(other, str) else other.name
-    with contextlib.closing(View(user._socket, volume=name, read_only=True)) as view:
+    name, root = (other, "") if isinstance(other, str) else (other.name, other._root)
+    if origins.is_url(name):
+        name, root = origins.resolve(user._socket, name)
+    with contextlib.closing(View(user._socket, volume=name, sub=root, read_only=True)) as view:
         yield view
 
 

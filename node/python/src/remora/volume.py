@@ -10,12 +10,12 @@ import io
 import os
 import secrets
 from collections.abc import Iterator, Sequence
-from datetime import datetime
+from datetime import datetime, timedelta
 from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import buckets, changes, commits, entries, groups, imports, merges, mounts, recovery, settings, streams, trees, writers
+from . import buckets, changes, commits, entries, groups, imports, merges, mounts, origins, recovery, settings, streams, trees, writers
 from .connection import default_socket
 from .errors import Conflict, Error, Invalid
 from .followers import wait_for_mounts
@@ -100,20 +100,24 @@ class Volume:
     recover = Call(recovery.recover)
     recover_drill = Call(recovery.recover_drill)
 
-    def __init__(self, name: str, socket: str, mount_options: dict[str, Any] | None = None) -> None:
+    def __init__(self, name: str, socket: str, mount_options: dict[str, Any] | None = None, root: str = "") -> None:
         """Use `from_name`."""
         self.name = name
         self._socket = socket
         self._mount_options = mount_options or {}
-        self._view = View(socket, volume=name)
+        self._root = root  # the directory that a URL has named; the handle's paths are relative to it
+        self._view = self._open_view()
         self._view.watch_drafts()
         self._owner: View | None = None  # of a volume that goes when nobody has it any more
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return Volume, (self.name, self._socket, self._mount_options)
+        return Volume, (self.name, self._socket, self._mount_options, self._root)
 
     def __repr__(self) -> str:
-        return f"remora.Volume.from_name({self.name!r})"
+        return f"<remora.Volume {self.name}:/{self._root}>" if self._root else f"remora.Volume.from_name({self.name!r})"
+
+    def _in_volume(self, path: Path) -> str:
+        return f"{self._root}/{path}" if self._root else str(path)
 
     @staticmethod
     def from_name(
@@ -125,11 +129,19 @@ class Volume:
         socket, here and in every call that needs no volume object. The default is REMORA_SOCKET, or else the default
         socket. `bucket` and `encrypt` apply with `create_if_missing`, as in `objects.create`.
 
+        `name` can be the `s3://` or `hf://` URL of a directory, which is [read in place](../guides/in-place.md). Paths are
+        then relative to the URL, except in the results of `watch`, `pins`, `show` and `purge`.
+
             volume = remora.Volume.from_name("data", create_if_missing=True)
         """
         if isinstance(version, str):
             raise Invalid(f'`version` is the volume format, 1 or 2; for a tag, commit or time, use "{name}@{version}"')
         path = socket or default_socket()
+        if origins.is_url(name):
+            if version == 1 or bucket or encrypt:
+                raise Invalid("a volume with an origin has version 2, and no bucket of its own")
+            name, root = origins.resolve(path, name, create_if_missing)
+            return Volume(name, path, root=root)
         if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
             known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(path, bucket, encrypt))
@@ -231,7 +243,7 @@ class Volume:
                 print(change.type.name, change.path)
         """
         request = functools.partial(call, self._socket, "volume.watch", name=self.name)
-        return changes.Watch(request, str(path), cursor, timeout)
+        return changes.Watch(request, self._in_volume(path), cursor, timeout)
 
     @contextlib.contextmanager
     def hold(self) -> Iterator[Volume]:
@@ -380,7 +392,7 @@ class Volume:
     # Writing, one commit each
 
     def _open_view(self) -> View:
-        return View(self._socket, volume=self.name)
+        return View(self._socket, volume=self.name, sub=self._root)
 
     def batch_upload(self, force: bool = False, *, message: str = "") -> BatchUpload:
         """Uploads files and directories as one commit at the end of the block. Without `force`, an existing file
@@ -473,9 +485,8 @@ class Volume:
         answer = call(self._socket, verb, name=self.name, wait=wait, **self._at(paths))
         return entries.Warmth(files=answer["files"], size=answer["bytes"], missing=answer["missing"])
 
-    @staticmethod
-    def _at(paths: Sequence[Path]) -> dict[str, Any]:
-        return {"paths": [str(path) for path in paths]} if paths else {}
+    def _at(self, paths: Sequence[Path]) -> dict[str, Any]:
+        return {"paths": [self._in_volume(path) for path in paths or [""]]} if paths or self._root else {}
 
     @method
     def pins(self) -> list[entries.Pin]:
@@ -536,20 +547,23 @@ class Volume:
     def configure(
         self, *, history: settings.History = None, free_history: bool | None = None,
         require_encryption: bool | None = None, audit: bool | None = None, shared_tags: bool | None = None,
+        refresh: timedelta | None = None,
     ) -> None:
         """Changes the volume's settings on all nodes, like `remora volume set`. `history` is the retention of earlier
         versions: a timedelta, or "default" for each node's own setting. With `free_history`, full voters free the oldest
         history before they refuse a commit. `require_encryption` restricts the volume to nodes with
         [encrypted storage](../guides/encryption.md), and `audit` records accesses. `shared_tags` enables
-        [shared tags](../guides/versions.md#shared-tags) for good.
+        [shared tags](../guides/versions.md#shared-tags) for good. `refresh` is the interval at which an origin is listed;
+        a timedelta of 0 turns that off.
 
             volume.configure(history=datetime.timedelta(days=1))
         """
         wanted = settings.parameters(self._socket, history, free_history, require_encryption=require_encryption, audit=audit,
                                      shared_tags=shared_tags)
-        call(self._socket, "volume.set", name=self.name, **wanted)
+        call(self._socket, "volume.set", name=self.name, **wanted, **origins.parameters(self._socket, refresh))
 
     bucket = method(buckets.bucket)
+    refresh = method(origins.refresh)
     purge = method(purge)
     purge_status = method(purge_status)
 
@@ -597,7 +611,7 @@ class Volume:
             options["commit"] = commit
         if sub_path is not None:
             options["sub"] = str(sub_path).strip("/")
-        return Volume(self.name, self._socket, options)
+        return Volume(self.name, self._socket, options, self._root)
 
     @contextlib.contextmanager
     def mount(
@@ -631,6 +645,7 @@ class Volume:
         os.makedirs(path, exist_ok=True)
         place = os.path.realpath(path)
         options: dict[str, object] = {"verify": verify, **sharing, **self._mount_options, **mode, **waiting}
+        options["sub"] = self._in_volume(self._mount_options.get("sub", ""))
         call(self._socket, "mount.create", volume=self.name, path=place, **options)
         try:
             yield place
@@ -646,11 +661,13 @@ class VolumeObjects:
         self, name: str, *, version: int | None = None, allow_existing: bool = False,
         history: settings.History = None, free_history: bool | None = None, bucket: buckets.Choice = None,
         require_encryption: bool | None = None, audit: bool | None = None, shared_tags: bool | None = None,
-        encrypt: bool = False, socket: str | None = None,
+        encrypt: bool = False, origin: str | None = None, profile: str | None = None, anonymous: bool = False,
+        include: Sequence[str] = (), refresh: timedelta | None = None, socket: str | None = None,
     ) -> None:
         """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
         `bucket` is the URL of its [bucket](../guides/buckets.md), or False for none even if the node has a default. Raises Conflict
         if an existing volume does not have that URL. `encrypt` [encrypts](../guides/buckets.md#encryption) the bucket.
+        `origin` is a URL to [read in place](../guides/in-place.md), with the options `profile`, `anonymous`, `include` and `refresh`.
 
         remora.Volume.objects.create("weights")
         """
@@ -658,7 +675,12 @@ class VolumeObjects:
         wanted = {**settings.parameters(path, history, free_history, require_encryption=require_encryption, audit=audit,
                                         shared_tags=shared_tags),
                   **buckets.parameters(path, bucket, encrypt)}
-        call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted)
+        source = origins.parameters(path, refresh, include, origin=origin, profile=profile, anonymous=anonymous)
+        if source and origin is None:
+            raise Invalid("`profile`, `anonymous`, `include` and `refresh` need `origin`")
+        call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted, **source)
+        if source:
+            origins.await_listing(path, name, is_new=not allow_existing)
 
     @method
     def list(

@@ -3,6 +3,7 @@
 #include "services/api/fs.h"
 #include "services/api/message.h"
 #include "services/api/tree.h"
+#include "services/api/volume_origin.h"
 
 #include <stdlib.h>
 
@@ -129,7 +130,8 @@ void api_view_copy(struct api_call *call)
     struct replica_view *source, *target;
     API_TASK (call) {
         if (api_params_get_source(call, &source) != 0 || api_fs_get_writable_view(call, &target) != 0 ||
-            get_paths(call, copying) != 0 || API_PARAMS(call, API_BOOL("merge", &copying->merges)) != 0 ||
+            api_volume_origin_refuse_copy(call, source) != 0 || get_paths(call, copying) != 0 ||
+            API_PARAMS(call, API_BOOL("merge", &copying->merges)) != 0 ||
             api_message_read(call, &copying->tree.message) != 0)
             return;
         from = &replica_view_info(source)->options;

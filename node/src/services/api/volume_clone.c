@@ -7,6 +7,7 @@
 #include "services/api/fs.h"
 #include "services/api/tree.h"
 #include "services/api/volume_bucket.h"
+#include "services/api/volume_origin.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -227,7 +228,7 @@ static void build_ops(struct api_call *call)
     struct cloning *cloning = call->state;
     struct replica_view *source;
     API_TASK (call) {
-        if (api_params_get_source(call, &source) != 0 ||
+        if (api_params_get_source(call, &source) != 0 || api_volume_origin_refuse_copy(call, source) != 0 ||
             API_PARAMS(call, API_NAME("name", cloning->name, sizeof cloning->name, API_REQUIRED)) != 0 ||
             api_need(call, cloning->name, NODE_RIGHT_WRITE) != 0)
             return;

@@ -3,6 +3,7 @@
 
 #include "gossip/bucket_address.h"
 #include "replica/origin.h"
+#include "replica/origin_shown.h"
 
 #include <string.h>
 
@@ -49,6 +50,18 @@ int api_volume_origin_refuse_write(struct api_call *call, const struct gossip_vo
                          volume->name, volume->origin.url, volume->name);
 }
 
+int api_volume_origin_refuse_copy(struct api_call *call, const struct replica_view *source)
+{
+    const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(api_peer(call)),
+                                                               &replica_view_info(source)->options.volume);
+    if (!gossip_origin_is(volume))
+        return 0;
+    return api_call_fail(
+        call, REPLICA_E_REFUSED,
+        "volume %s only caches its origin, so it cannot be copied or cloned; use `remora import VOL %s`",
+        volume->name, volume->origin.url);
+}
+
 void api_volume_origin_pack(struct api_pack *out, const struct gossip_volume *volume)
 {
     if (!api_pack_has(out, "origin", gossip_origin_is(volume)) || volume == NULL)
@@ -79,7 +92,8 @@ void api_volume_origin_pack_listing(struct api_pack *out, const struct replica_v
 {
     struct replica_origin_listing listing = {.is_complete = false};
     if (replica != NULL)
-        (void)replica_origin_listing(replica_volume_map(replica), apply_seq, &listing);
+        (void)replica_origin_listing(replica_volume_map(replica),
+                                     replica_origin_shown_seq(replica, apply_seq), &listing);
     if (!api_pack_has(out, "listing", listing.is_complete))
         return;
     api_pack_map(out, "listing");

@@ -15,6 +15,8 @@ int api_volume_origin_need_operator(struct api_call *call);
 int api_volume_origin_read_change(struct api_call *call, struct gossip_control_request *request);
 /* Fails with READONLY if the volume, which may be NULL, has an origin. */
 int api_volume_origin_refuse_write(struct api_call *call, const struct gossip_volume *volume);
+/* Fails with REFUSED if the view shows such a volume. */
+int api_volume_origin_refuse_copy(struct api_call *call, const struct replica_view *source);
 /* Adds the key "origin". volume may be NULL. */
 void api_volume_origin_pack(struct api_pack *out, const struct gossip_volume *volume);
 /* Adds the key "listing", for the state at apply_seq. replica may be NULL. */

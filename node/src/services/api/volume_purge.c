@@ -18,6 +18,7 @@
 #include "services/api/feature.h"
 #include "services/api/methods.h"
 #include "services/api/tree.h"
+#include "services/api/volume_origin.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -214,6 +215,8 @@ static void reply_purged(struct api_call *call)
 {
     struct purging *purging = call->state;
     const struct replica_purge_totals totals = replica_purge_plan_totals(purging->plan);
+    api_volume_origin_pack(&call->result,
+                           gossip_control_volume(gossip_peer_control(api_peer(call)), &purging->home));
     api_pack_uint(&call->result, "versions", totals.versions);
     api_pack_uint(&call->result, "bytes", totals.bytes);
     api_pack_page(&call->result, "shared", &purging->shared);

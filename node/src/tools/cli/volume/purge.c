@@ -169,6 +169,9 @@ static void print_purge(const struct cli *cli, const struct cli_value *purge, bo
         print_shared(purge);
     }
     warn_unsearched(purge);
+    if (cli_value_has(purge, "origin"))
+        cli_warn("a purge does not change %s; delete the object there too, or the next refresh restores it",
+                 cli_value_label(cli_value_get(purge, "origin"), "url"));
     CLI_EACH (item, purge, "lost") {
         const char *volume = cli_value_label(item, "volume");
         cli_warn("%s:/%s was written while the purge deleted the copy there; `remora log %s --lost` lists "

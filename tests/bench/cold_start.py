@@ -25,9 +25,9 @@ READ_MB_S = 500  # of a simulated loader
 
 
 class Loader:
-    def __init__(self, stack: contextlib.ExitStack, python: str, mode: str, number: int) -> None:
+    def __init__(self, stack: contextlib.ExitStack, python: str, mode: str, number: int, model: str) -> None:
         environment = {**os.environ, "HF_HUB_OFFLINE": "1", "HF_HUB_DISABLE_TELEMETRY": "1", "HF_HUB_DISABLE_PROGRESS_BARS": "1"}
-        self.process = stack.enter_context(subprocess.Popen([python, cold_start_loader.__file__, mode, str(number)], env=environment,
+        self.process = stack.enter_context(subprocess.Popen([python, cold_start_loader.__file__, mode, str(number), model], env=environment,
                                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True))
         assert self.process.stdout.readline()
 
@@ -87,7 +87,7 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
     link_s = size * 8 / (options.rate * 1e6)
     with contextlib.ExitStack() as stack:
         system = SYSTEMS[name](stack, hosts, model)
-        loaders = [Loader(stack, options.python, mode, i + 1) for i in range(options.readers)]
+        loaders = [Loader(stack, options.python, mode, i + 1, model) for i in range(options.readers)]
         note = f"; from a local directory {load_locally_s(loaders, model):.1f} s" if options.model else ""
         for host in hosts[1:] if options.fast_bucket else hosts:
             host.shape(options.rate)

@@ -1,33 +1,30 @@
-"""The program that loads a model in cold_start.py: `cold_start_loader.py MODE NUMBER`.
+"""The program that loads a model in cold_start.py: `cold_start_loader.py MODE NUMBER ORIGINAL`.
 
 It prints a line once it has started, and then loads each directory that it reads from its input. For each, it prints a digest of the result."""
 import glob
 import mmap
+import os
 import random
 import sys
 from collections.abc import Callable
 
 MIB = 1 << 20
 HEADER, TENSORS = 4096, 32  # of a shard
-NOISE = random.Random(2).randbytes(9 * MIB)
-
-
-def origin(shard: int, offset: int) -> int:
-    """Where that byte of a generated shard lies in NOISE. No two chunks are equal."""
-    return (shard * 10007 + offset // MIB) * 524309 % (8 * MIB) + offset % MIB
+ORIGINALS: list[int] = []  # descriptors of the shards, with which the loaded bytes are compared
 
 
 def generate(directory: str, shards: int, mib: int) -> None:
+    """The shards have no bytes in common, or they would travel as differences."""
     for shard in range(shards):
         with open(f"{directory}/model-{shard + 1:05}.safetensors", "wb") as file:
-            file.writelines(memoryview(NOISE)[origin(shard, i * MIB):][:MIB] for i in range(mib))
+            file.writelines(os.urandom(MIB) for _ in range(mib))
 
 
 def check(shard: int, offset: int, data: memoryview) -> int:
     done = 0
     while done < len(data):
         part = data[done:done + MIB - (offset + done) % MIB]
-        assert NOISE.startswith(part, origin(shard, offset + done)), f"shard {shard} has wrong bytes at {offset + done}"
+        assert os.pread(ORIGINALS[shard], len(part), offset + done).startswith(part), f"shard {shard} has wrong bytes at {offset + done}"
         done += len(part)
     return done
 
@@ -60,7 +57,8 @@ def from_pretrained(directory: str) -> float:
     return sum(float(tensor.detach().sum()) for tensor in transformers.AutoModel.from_pretrained(directory).parameters())
 
 
-def main(mode: str, number: int) -> None:
+def main(mode: str, number: int, original: str) -> None:
+    ORIGINALS.extend(os.open(path, os.O_RDONLY) for path in sorted(glob.glob(f"{original}/*")))
     loaders: dict[str, Callable[[str], float]] = {
         "in-turn": read_in_turn, "warm": read_in_turn, "pretrained": from_pretrained,
         "mapped": lambda directory: touch_tensors(directory, 0), "own-order": lambda directory: touch_tensors(directory, number)}
@@ -70,4 +68,4 @@ def main(mode: str, number: int) -> None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], int(sys.argv[2]))
+    main(sys.argv[1], int(sys.argv[2]), sys.argv[3])

@@ -419,6 +419,69 @@ static void readers_keep_up_with_the_first_at_a_fast_bucket(void **state)
     }
 }
 
+static void begin_distant_bucket(struct fanout_options *options, uint32_t latency_ms)
+{
+    fanout_options_default(options);
+    options->nodes = 1;
+    options->size = 12288 * MIB;
+    options->rate = 100 * GBIT;
+    options->bucket = options->sequential = options->mounted = true;
+    options->read_threads = 8;
+    options->request_rate = 90000000;
+    options->request_ms = latency_ms;
+}
+
+static void one_reader_gets_7_gb_per_second_from_a_distant_bucket(void **state)
+{
+    struct fanout_options options;
+    (void)state;
+    begin_distant_bucket(&options, 30);
+    assert_true(run_and_forget(&options).steady_rate > 7e9);
+    begin_distant_bucket(&options, 100);
+    assert_true(run_and_forget(&options).steady_rate > 7e9);
+}
+
+static void the_link_and_the_setting_limit_the_window(void **state)
+{
+    struct fanout_options options;
+    struct fanout_summary summary;
+    (void)state;
+    begin_distant_bucket(&options, 100);
+    options.size = 4096 * MIB;
+    options.rate = 10 * GBIT; /* It takes 44 requests of 4 MiB. */
+    summary = run_and_forget(&options);
+    assert_true(summary.steady_rate > 0.9 * (double)options.rate);
+    assert_in_range(summary.in_flight_max / (4 * MIB), 44, 4 * 44);
+    options.requests = 20;
+    summary = run_and_forget(&options);
+    assert_int_equal(summary.in_flight_max, 20 * 4 * MIB);
+    assert_true(summary.steady_rate < 0.5 * (double)options.rate);
+}
+
+static void a_bucket_sends_several_pages_of_ids_at_once(void **state)
+{
+    struct fanout_options options;
+    (void)state;
+    begin_distant_bucket(&options, 0);
+    options.size = 3072 * MIB;
+    options.sequential = false;
+    assert_true(run_and_forget(&options).seed < 1.001);
+}
+
+static void one_thread_is_limited_by_the_mount(void **state)
+{
+    struct fanout_options options;
+    (void)state;
+    begin_distant_bucket(&options, 0);
+    options.bucket = false;
+    options.size = 1024 * MIB;
+    options.read_threads = 1;
+    options.costs.read = 1000;
+    assert_in_range(run_and_forget(&options).last_s * 1000, 1000, 1100 /* ms */);
+    options.costs.mount = 2000;
+    assert_in_range(run_and_forget(&options).last_s * 1000, 2000, 2100);
+}
+
 static void a_model_arrives_among_crashes(void **state)
 {
     (void)state;
@@ -471,6 +534,10 @@ int main(void)
         cmocka_unit_test(a_long_link_between_zones_is_filled),
         cmocka_unit_test(a_model_leaves_its_bucket_once_in_every_read_order),
         cmocka_unit_test(readers_keep_up_with_the_first_at_a_fast_bucket),
+        cmocka_unit_test(one_reader_gets_7_gb_per_second_from_a_distant_bucket),
+        cmocka_unit_test(the_link_and_the_setting_limit_the_window),
+        cmocka_unit_test(a_bucket_sends_several_pages_of_ids_at_once),
+        cmocka_unit_test(one_thread_is_limited_by_the_mount),
         cmocka_unit_test(a_model_arrives_among_crashes),
         cmocka_unit_test(small_shards_cost_about_as_much_as_one_file),
     };

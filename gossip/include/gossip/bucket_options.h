@@ -7,7 +7,7 @@
 struct gossip_bucket_options {
     uint64_t direct_bytes; /* A commit with less new data sends it to the voters; 4 MiB. */
     uint64_t object_bytes; /* the usual size of an object; 16 MiB */
-    uint32_t requests;     /* uploads, and downloads, that a node has in flight; 32 */
+    uint32_t requests;     /* uploads, and downloads, that a node has in flight at most; 512 */
     uint32_t url_ms;       /* how long a presigned URL is valid; 15 min */
     uint32_t archive_ms;   /* between recovery points, while the volume changes; 5 s */
     uint32_t owner_ms;     /* between the signs of life that the owner writes to the bucket; 20 s */

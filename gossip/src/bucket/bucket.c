@@ -49,7 +49,7 @@ void gossip_bucket_options_default(struct gossip_bucket_options *options)
 {
     *options = (struct gossip_bucket_options){.direct_bytes = 4 << 20,
                                               .object_bytes = 16 << 20,
-                                              .requests = 32,
+                                              .requests = GOSSIP_WINDOW_MAX,
                                               .url_ms = 15 * MINUTE_MS,
                                               .archive_ms = 5000,
                                               .owner_ms = 20000,
@@ -65,6 +65,7 @@ int bucket_new(const struct gossip_bucket *wiring, uint64_t seed, struct gossip_
     if (bucket == NULL)
         return REPLICA_E_NOMEM;
     *bucket = *wiring;
+    request_window_init(&bucket->upload_window, GOSSIP_WINDOW_USUAL, bucket->options.requests);
     gossip_random_init(&bucket->random, seed, GOSSIP_STREAM_BUCKET);
     if (bucket_remote_open(bucket) != 0) {
         free(bucket);

@@ -32,6 +32,7 @@
 #include "replica/error.h"
 #include "replica/list.h"
 #include "runtime/bucket_answer.h"
+#include "runtime/request_window.h"
 
 #define BUCKET_PAYLOAD_MAX (288 * 1024) /* of a call between nodes, and of its answer */
 
@@ -92,6 +93,7 @@ struct gossip_bucket {
     size_t volumes_n, volumes_capacity;
     bool are_volumes_stale;
     size_t attached_n; /* attached volumes, when `volumes` was last brought up to date */
+    struct request_window upload_window;
     struct bucket_calls *calls;
     uint64_t next_token;
     struct bucket_remote *remote;

@@ -129,8 +129,11 @@ bool bucket_call_has_callback(const struct gossip_bucket *bucket, const void *co
 
 int bucket_call_result(struct gossip_bucket *bucket, const struct gossip_bucket_result *result)
 {
-    const struct bucket_answer answer = {
-        .code = result->code, .reason = result->reason, .data = result->data, .size = result->size};
+    const struct bucket_answer answer = {.code = result->code,
+                                         .reason = result->reason,
+                                         .data = result->data,
+                                         .size = result->size,
+                                         .throttles = result->throttles};
     struct bucket_call *found = find_call(bucket, result->token), call;
     if (found == NULL)
         return 0;

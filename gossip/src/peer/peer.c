@@ -12,12 +12,14 @@
 #include "gossip/lease.h"
 #include "gossip/metadata.h"
 #include "gossip/peer_locks.h"
+#include "gossip/peer_window.h"
 #include "gossip/scope.h"
 #include "gossip/space.h"
 #include "peer/written.h"
 #include "replica/error.h"
 #include "retention/holdings.h"
 #include "retention/purge.h"
+#include "transfer/swarm_import.h"
 #include "transfer/swarm_recent.h"
 #include "volume/quorum/early/quorum_early.h"
 #include "volume/quorum/quorum_limits.h"
@@ -579,6 +581,13 @@ bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct repl
                                struct gossip_bucket_status *ret_status)
 {
     return bucket_point_status_find(peer->bucket, volume, ret_status);
+}
+
+struct gossip_bucket_window gossip_peer_bucket_window(const struct gossip_peer *peer, bool is_upload,
+                                                      uint64_t now_ms)
+{
+    return is_upload ? request_window_get(&peer->bucket->upload_window, now_ms)
+                     : swarm_import_pace_report(peer->bucket->swarm, now_ms);
 }
 
 bool gossip_peer_bucket_is_wiped(const struct gossip_peer *peer, const struct replica_id *volume,

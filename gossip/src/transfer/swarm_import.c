@@ -178,6 +178,8 @@ struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const stru
     const bool is_download = job->state == SWARM_JOB_LOADING || job->state == SWARM_JOB_INDEXING;
     const struct gossip_running *running = swarm->bucket_ops->running(bucket);
     swarm_begin_step(swarm, running->time, running->update);
+    if (is_download)
+        swarm_import_pace_on_done(swarm, job, answer->code);
     if (job->state == SWARM_JOB_LEASING && answer->code == REPLICA_E_UNAVAILABLE) {
         imports->silent_tracker = answer->from;
         imports->silent_until_ms = swarm->now_ms + SILENT_MS;
@@ -185,7 +187,6 @@ struct gossip_swarm *swarm_import_enter(struct gossip_bucket *bucket, const stru
         imports->pace.arrival_ms = swarm->now_ms;
         if (replica_id_equal(&imports->failed_volume, &job->download.volume))
             imports->failed_volume = (struct replica_id){{0}};
-        swarm_import_pace_on_done(swarm, job);
     } else if (is_download && is_general(answer->code) && !job->is_abandoned) {
         skip_bucket(swarm, job);
     }

@@ -15,6 +15,7 @@
 #ifndef GOSSIP_SRC_SWARM_IMPORT_H
 #define GOSSIP_SRC_SWARM_IMPORT_H
 
+#include "gossip/bucket_window.h"
 #include "transfer/swarm.h"
 
 /* The fetch starts to ask for pieces, or searches again. True: a small content waits for the import, so no voter is asked. */
@@ -48,6 +49,10 @@ const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code)
 uint64_t swarm_import_bytes_in_flight(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Whether a small content is imported instead of being requested from that holder, which is too slow. */
 bool swarm_import_bypasses(const struct gossip_swarm *swarm, const struct swarm_holder *holder);
+
+struct gossip_bucket_window swarm_import_pace_report(const struct gossip_swarm *swarm, uint64_t now_ms);
+/* The chunks that have to be wanted ahead of a reader to keep the window of downloads full. */
+uint32_t swarm_import_pace_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 
 /* For requests of peers. Whether this node is a voter that fetches the content for a peer that cannot import it; */
 bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *volume,

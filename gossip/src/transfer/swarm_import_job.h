@@ -2,6 +2,7 @@
 #ifndef GOSSIP_SRC_SWARM_IMPORT_JOB_H
 #define GOSSIP_SRC_SWARM_IMPORT_JOB_H
 
+#include "runtime/request_window.h"
 #include "transfer/swarm_bucket.h"
 #include "transfer/swarm_import.h"
 
@@ -91,7 +92,7 @@ struct swarm_referral {
 enum swarm_race { SWARM_RACE_OFF, SWARM_RACE_TRIAL, SWARM_RACE_ON };
 
 struct swarm_import_pace {
-    uint32_t window;      /* ranges and blocks that may be in flight */
+    struct request_window window; /* ranges and blocks that may be in flight */
     uint32_t importers;   /* of this zone beside this node, in the fetch that was planned last */
     uint32_t job_ms;      /* what a download takes, smoothed; 0: not known */
     uint64_t arrival_ms;  /* when the bucket last delivered anything */
@@ -188,11 +189,14 @@ void swarm_import_small_release(struct swarm_job *job, const struct bucket_answe
 /* swarm_import_pace.c */
 
 void swarm_import_pace_init(struct gossip_swarm *swarm);
+uint32_t swarm_import_pace_window(const struct gossip_swarm *swarm);
+/* Single small files hardly load the link, so only throttling narrows their window. */
+uint32_t swarm_import_pace_small_window(const struct gossip_swarm *swarm);
 /* How many further ranges or blocks may be leased now. */
 uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t window);
 /* So many other nodes import the content that is being planned. */
 void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers);
-void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job);
+void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job, int code);
 /* The time within which a healthy node downloads a range. */
 uint32_t swarm_import_pace_patience_ms(const struct gossip_swarm *swarm);
 /* A fetch has relied on a few complete peers since that time. Returns how many ranges may be in flight beside them. */

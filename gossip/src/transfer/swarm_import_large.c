@@ -547,15 +547,15 @@ static uint32_t window_for(struct plan *plan)
 {
     const struct swarm_fetch *fetch = plan->fetch;
     const struct replica_piece first = replica_extent_piece(fetch->content.length, plan->request.units[0]);
-    const struct swarm_import_pace *pace = &plan->swarm->imports->pace;
     uint32_t importers = 0;
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
         importers += swarm_holder_is_neighbour(holder) && holder->imports;
     swarm_import_pace_share(plan->swarm, importers);
+    const uint32_t window = swarm_import_pace_window(plan->swarm);
     if (first.kind == REPLICA_PIECE_CHUNK &&
         !swarm_fetch_awaits(fetch, (struct swarm_run){.index = first.index}))
-        return pace->window;
-    return pace->window + (swarm_import_pace_free(plan->swarm, pace->window + 1) > 0 ? 1 : URGENT_EXTRA);
+        return window;
+    return window + (swarm_import_pace_free(plan->swarm, window + 1) > 0 ? 1 : URGENT_EXTRA);
 }
 
 /* False: the fetch has candidates, and waits for a download to end. */
@@ -589,7 +589,7 @@ static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 void swarm_import_large_pump(struct gossip_swarm *swarm)
 {
     struct replica_list *due = &swarm->imports->large;
-    const uint32_t window = swarm->imports->pace.window;
+    const uint32_t window = swarm_import_pace_window(swarm);
     for (uint32_t pass = 0; pass < 2; pass++) {
         const bool is_urgent = pass == 0;
         size_t n = 0;

@@ -13,6 +13,8 @@
 #define WINDOW_START 8
 #define WINDOW_MIN   2
 #define QUICK_MS     1000
+/* Downloads end out of order, and the others must go on while a reader waits for the slowest. */
+#define AHEAD_WINDOWS 2
 
 #define PERIOD_MS      1000
 #define SLOW_RATE      ((uint64_t)48 << 20) /* bytes per second; faster peers are always worth waiting for */
@@ -21,14 +23,36 @@
 #define TRIAL_PAUSE_MS 8000 /* after a lost trial, doubling each time */
 #define DOUBLINGS_MAX  6
 
-static uint32_t window_max(const struct gossip_swarm *swarm)
-{
-    return swarm->bucket_ops->requests_max(swarm->bucket);
-}
-
 void swarm_import_pace_init(struct gossip_swarm *swarm)
 {
-    swarm->imports->pace.window = WINDOW_START < window_max(swarm) ? WINDOW_START : window_max(swarm);
+    request_window_init(&swarm->imports->pace.window, WINDOW_START,
+                        swarm->bucket_ops->requests_max(swarm->bucket));
+}
+
+struct gossip_bucket_window swarm_import_pace_report(const struct gossip_swarm *swarm, uint64_t now_ms)
+{
+    return swarm->imports == NULL ? (struct gossip_bucket_window){.size = 0}
+                                  : request_window_get(&swarm->imports->pace.window, now_ms);
+}
+
+uint32_t swarm_import_pace_window(const struct gossip_swarm *swarm)
+{
+    return swarm_import_pace_report(swarm, swarm->now_ms).size;
+}
+
+uint32_t swarm_import_pace_small_window(const struct gossip_swarm *swarm)
+{
+    const struct gossip_bucket_window window = swarm_import_pace_report(swarm, swarm->now_ms);
+    return (uint32_t)replica_max(window.size + 1,
+                                 window.state == GOSSIP_WINDOW_THROTTLED ? 0 : GOSSIP_WINDOW_USUAL);
+}
+
+uint32_t swarm_import_pace_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    if (!swarm_import_is_active(fetch))
+        return 0;
+    return AHEAD_WINDOWS * SWARM_IMPORT_CHUNKS * swarm_import_pace_window(swarm) *
+           (1 + swarm->imports->pace.importers);
 }
 
 /* A request for a lease counts with all that it may be granted. */
@@ -41,9 +65,7 @@ uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t windo
             used += (job->request->most + SWARM_IMPORT_CHUNKS - 1) / SWARM_IMPORT_CHUNKS;
         else
             used += !job->is_abandoned;
-    if (window > window_max(swarm))
-        window = window_max(swarm);
-    return used < window ? window - used : 0;
+    return (uint32_t)replica_excess(replica_min(window, swarm->imports->pace.window.limit), used);
 }
 
 /* Nodes that begin together share the first window, because the bucket's link may be no faster than one of theirs. */
@@ -52,22 +74,31 @@ void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers)
     struct swarm_import_pace *pace = &swarm->imports->pace;
     pace->importers = importers;
     if (pace->job_ms == 0)
-        pace->window = (uint32_t)replica_clamp(WINDOW_START / (importers + 1), 1, pace->window);
+        pace->window.size = (uint32_t)replica_clamp(WINDOW_START / (importers + 1), 1, pace->window.size);
 }
 
 /* Ids and single chunks do not tell what a range takes. */
-void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job)
+void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job, int code)
 {
     struct swarm_import_pace *pace = &swarm->imports->pace;
-    const uint64_t took_ms = swarm->now_ms - job->began_ms;
-    if (!job->is_small && took_ms < QUICK_MS &&
-        (job->extents_n == 0 || job->extents->count < SWARM_IMPORT_CHUNKS))
+    struct request_sample sample = {.took_ms = swarm->now_ms - job->began_ms,
+                                    .in_flight = (uint32_t)swarm->imports->jobs.n};
+    if (job->download.throttles > 0)
+        request_window_throttle(&pace->window, job->download.throttles, swarm->now_ms);
+    for (size_t i = 0; i < job->extents_n; i++)
+        sample.bytes += replica_extent_size(&job->extents[i]);
+    if (sample.bytes <= (SWARM_IMPORT_CHUNKS - 1) * REPLICA_CHUNK_SIZE)
+        sample.bytes = 0;
+    if (code != 0 || (!job->is_small && sample.took_ms < QUICK_MS && sample.bytes == 0))
         return;
-    pace->job_ms = swarm_smooth(pace->job_ms, took_ms);
-    if (took_ms < QUICK_MS && pace->window < window_max(swarm))
-        pace->window++;
-    else if (took_ms > 2 * (uint64_t)QUICK_MS && pace->window > (pace->importers > 0 ? 1 : WINDOW_MIN))
-        pace->window--;
+    pace->job_ms = swarm_smooth(pace->job_ms, sample.took_ms);
+    if (job->download.throttles > 0)
+        return;
+    if (sample.took_ms < QUICK_MS || pace->window.size > GOSSIP_WINDOW_USUAL)
+        request_window_note(&pace->window, sample, swarm->now_ms);
+    else if (sample.took_ms > 2 * (uint64_t)QUICK_MS &&
+             pace->window.size > (pace->importers > 0 ? 1 : WINDOW_MIN))
+        pace->window.size--;
 }
 
 /* If this node's own downloads are slow, the bucket is probably as slow for the others. */
@@ -112,5 +143,7 @@ uint32_t swarm_import_pace_race(struct gossip_swarm *swarm, uint64_t since_ms)
         pace->period_ms = swarm->now_ms;
         pace->period_bytes = swarm->received_bytes;
     }
-    return pace->race == SWARM_RACE_ON ? pace->window : pace->race == SWARM_RACE_TRIAL ? TRIAL_WINDOW : 0;
+    return pace->race == SWARM_RACE_ON      ? swarm_import_pace_window(swarm)
+           : pace->race == SWARM_RACE_TRIAL ? TRIAL_WINDOW
+                                            : 0;
 }

@@ -491,7 +491,8 @@ static void start_queued(struct gossip_swarm *swarm)
         struct swarm_job *job = REPLICA_ITEM(imports->queued.first, struct swarm_job, link);
         const struct swarm_fetch *fetch = first_fetch(&job->fetches);
         const bool is_bulk = job->is_block && fetch != NULL && !fetch->is_awaited;
-        if (swarm_import_pace_free(swarm, is_bulk ? imports->pace.window : UINT32_MAX) == 0)
+        if (swarm_import_pace_free(swarm, is_bulk ? swarm_import_pace_window(swarm)
+                                                  : swarm_import_pace_small_window(swarm)) == 0)
             return;
         SWARM_MOVE(job, link, &imports->jobs);
         if (fetch == NULL || !request_lease(job))

@@ -6,7 +6,8 @@
  *
  * A reader is *sparse* if it has skipped most of what lies before it, or began with the end of the file, where columnar
  * formats and archives have their index. Its window is only a part of the range that it has just read. */
-#include "transfer/swarm.h"
+#include "replica/number.h"
+#include "transfer/swarm_import.h"
 
 /* A jump back counts if it follows a read of this many chunks and goes back further than that. */
 #define LONG_READ_CHUNKS 8
@@ -16,6 +17,8 @@
 #define WHOLE_FACTOR 64
 /* A sparse reader's window is this part of its current range. */
 #define SPARSE_PART 2
+/* The long window for a bucket is at most this multiple of the current range, which bounds what is fetched in vain. */
+#define BUCKET_FACTOR 2
 /* The longest that such a reader waits for the order of the swarm, beyond what a run may take. */
 #define DEFER_MS 1000
 
@@ -94,6 +97,17 @@ static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch
     return large->began_at_end || large->present < large->read_at / 2;
 }
 
+/* A bucket's latency needs a longer window than peers do. It may exceed its share of the cache if all files fit well. */
+static uint32_t count_for_bucket(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    const struct swarm_large *large = fetch->large;
+    uint32_t n = swarm_import_pace_ahead(swarm, fetch);
+    if (large->has_lost || swarm->wanted_chunks * REPLICA_CHUNK_SIZE > swarm->cache_bytes / 2)
+        n = (uint32_t)replica_min(n, gossip_swarm_window_chunks(swarm->cache_bytes));
+    return is_sparse(swarm, fetch) ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
+                                   : count_before(large, large->read_at, n / BUCKET_FACTOR) * BUCKET_FACTOR;
+}
+
 /* Readers in a larger swarm are further behind its front, so their window is larger. */
 uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
@@ -110,6 +124,7 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
             : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);
+    n = (uint32_t)replica_max(n, count_for_bucket(swarm, fetch));
     return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
 }
 

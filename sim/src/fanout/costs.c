@@ -22,6 +22,9 @@ const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .unlocked = 450,
     .encode = 650,
     .rebuild = 1400,
+    .mount = 500,
+    .read = 640,
+    .local = 140,
     .loop = 42,
     .part = 3,
     .transport = 106,
@@ -38,6 +41,7 @@ static uint32_t *find_cost(struct fanout_costs *costs, const char *name, size_t 
         {"send", &costs->send},         {"receive", &costs->receive}, {"locked", &costs->locked},
         {"unlocked", &costs->unlocked}, {"loop", &costs->loop},       {"transport", &costs->transport},
         {"encode", &costs->encode},     {"rebuild", &costs->rebuild}, {"part", &costs->part},
+        {"mount", &costs->mount},       {"read", &costs->read},       {"local", &costs->local},
     };
     for (size_t i = 0; i < sizeof table / sizeof *table; i++)
         if (strlen(table[i].name) == n && memcmp(table[i].name, name, n) == 0)

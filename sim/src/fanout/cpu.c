@@ -8,6 +8,8 @@
 #include "fanout/inside.h"
 
 #define MAPPING_CORES_MIN 5
+#define HTTP_THREADS_MAX  16 /* as in node/src/backends/bucket/orders.c */
+#define MOUNT_THREADS_MAX 8  /* of one mount */
 
 static double ns_per_byte(uint64_t rate)
 {
@@ -24,8 +26,10 @@ void cpu_init(struct fan *fan)
             (struct machine){.cores_free_ns = fanout_run_calloc(larger(options->cores, 1), sizeof(uint64_t)),
                              .disk_write.ns_per_unit = ns_per_byte(options->disk_write),
                              .disk_read.ns_per_unit = ns_per_byte(options->disk_read)};
-    for (size_t i = 0; i < fan->nodes_n; i++)
+    for (size_t i = 0; i < fan->nodes_n; i++) {
         fan->nodes[i].machine = &fan->machines[options->one_machine ? 0 : i];
+        fan->nodes[i].http.ns_per_unit = 1.0 / HTTP_THREADS_MAX;
+    }
 }
 
 void cpu_close(struct fan *fan)
@@ -104,9 +108,20 @@ static void rebuild_piece(struct fan *fan, struct connection *connection, const 
            byte_cost_ns(fan, fan->options->costs.rebuild, size), &fan->result->nodes[node].bulk_s);
 }
 
+/* A bucket answers a request after 0.5 to 1.5 times its mean latency, and then at the rate of one request. */
+static uint64_t answer_ns(struct fan *fan, const struct connection *connection, uint32_t bytes)
+{
+    const bool is_first = connection->run->pieces_cut == 0 && connection->run->offset == 0;
+    const uint64_t mean_ns = is_first ? (uint64_t)fan->options->request_ms * NS_PER_MS : 0;
+    const uint64_t latency_ns = mean_ns == 0 ? 0 : mean_ns / 2 + gossip_random_below(&fan->random, mean_ns);
+    return larger(connection->sender.free_ns, fan->now_ns) + latency_ns +
+           (uint64_t)(bytes * ns_per_byte(fan->options->request_rate));
+}
+
 uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct segment *segment)
 {
     uint32_t node = connection->from;
+    const uint64_t earliest_ns = is_bucket(fan, node) ? answer_ns(fan, connection, segment->size) : 0;
     if (node == 0 && segment->ends_piece && is_difference(fan, segment->piece))
         encode_piece(fan, &connection->sender, segment);
     charge(fan, node, &connection->sender, fan->now_ns,
@@ -114,6 +129,7 @@ uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct s
     if (node == 0)
         wait_for_lane(fan, &connection->sender, &fan->nodes[node].machine->disk_read, fan->now_ns,
                       segment->size);
+    connection->sender.free_ns = larger(connection->sender.free_ns, earliest_ns);
     return connection->sender.free_ns;
 }
 
@@ -141,6 +157,7 @@ static void write_piece(struct fan *fan, struct connection *connection, const st
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment)
 {
     struct thread *thread = &connection->receiver;
+    const double before_s = fan->result->nodes[connection->to].bulk_s;
     charge(fan, connection->to, thread, segment->arrival_ns,
            byte_cost_ns(fan, fan->options->costs.receive, segment->size),
            &fan->result->nodes[connection->to].bulk_s);
@@ -148,7 +165,25 @@ uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struc
         rebuild_piece(fan, connection, segment);
     if (segment->ends_piece)
         write_piece(fan, connection, segment);
+    if (is_bucket(fan, connection->from))
+        wait_for_lane(fan, thread, &fan->nodes[connection->to].http, segment->arrival_ns,
+                      (uint64_t)((fan->result->nodes[connection->to].bulk_s - before_s) * NS_PER_S));
     return thread->free_ns;
+}
+
+/* The kernel reads ahead, so the program and the mount work at the same time, and the slower one sets the rate. */
+uint64_t cpu_read(struct fan *fan, uint32_t node, uint32_t bytes, bool has_passthrough)
+{
+    const struct fanout_costs *costs = &fan->options->costs;
+    const uint32_t threads = fan->options->read_threads;
+    const uint64_t program_ns = byte_cost_ns(fan, has_passthrough ? costs->local : costs->read, bytes);
+    const uint64_t mount_ns = has_passthrough ? 0 : byte_cost_ns(fan, costs->mount, bytes);
+    uint64_t took_ns = take_core(fan, fan->nodes[node].machine, program_ns) + program_ns / threads;
+    if (mount_ns > 0)
+        took_ns = larger(took_ns, take_core(fan, fan->nodes[node].machine, mount_ns) +
+                                      mount_ns / smaller(threads, MOUNT_THREADS_MAX));
+    fan->result->nodes[node].bulk_s += (double)(program_ns + mount_ns) / NS_PER_S;
+    return fan->now_ns + took_ns;
 }
 
 void cpu_parts(struct fan *fan, uint32_t node, uint32_t parts)

@@ -221,6 +221,7 @@ struct fan_node {
     struct machine *machine;
     struct thread loop, transport;
     struct lane up, down;
+    struct lane http;               /* The threads that receive from the bucket, in nanoseconds. */
     uint64_t queue_ns;              /* The longest queue at which the downlink accepts another segment. */
     bool uplink_due, downlink_due;  /* Such a happening is queued. */
     struct connections turns;       /* Connections with a segment to send. */
@@ -289,6 +290,7 @@ void cpu_parts(struct fan *fan, uint32_t node, uint32_t parts);
 uint64_t cpu_transport(struct fan *fan, uint32_t node);
 uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct segment *segment);
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment);
+uint64_t cpu_read(struct fan *fan, uint32_t node, uint32_t bytes, bool has_passthrough);
 
 /* loop.c */
 void loop_init(struct fan *fan, uint32_t node);

@@ -64,10 +64,7 @@ static const struct gossip_volume *find_entry(const struct gossip_bucket *bucket
 
 static uint32_t requests_max(const struct gossip_bucket *bucket)
 {
-    struct gossip_bucket_options options;
-    (void)bucket;
-    gossip_bucket_options_default(&options);
-    return options.requests;
+    return ((const struct client *)(const void *)bucket)->fan->options->requests;
 }
 
 static int locate(struct gossip_bucket *bucket, struct bucket_locator *locator,

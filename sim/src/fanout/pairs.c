@@ -43,7 +43,7 @@ bool pairs_may_connect(const struct fan *fan, const struct pair *pair)
     const struct fanout_options *options = fan->options;
     uint64_t node_max =
         clamp_cores(options, CONNECTIONS_PER_CORE, NODE_CONNECTIONS_MIN, NODE_CONNECTIONS_MAX);
-    if (pair->connections_n == 0 || is_bucket(fan, pair->from))
+    if (pair->connections_n == 0)
         return true;
     if (fan->nodes[pair->from].outbound_n + pair->connections_n >= node_max ||
         fan->nodes[pair->to].inbound_n + pair->connections_n >= node_max ||

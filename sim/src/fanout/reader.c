@@ -1,4 +1,4 @@
-/* An application that reads the files while they arrive, at the rate of its link. It reads them one after the other, or
+/* An application that reads the files while they arrive. It reads them one after the other, or
  * their tensors in a random order. The swarm gets the events that node/src/fs/files issues for such reads: WANT_RANGE for a
  * missing chunk, and WAS_READ for a batch of chunks that were present. */
 #include "fanout/inside.h"
@@ -14,6 +14,7 @@ struct reader_file {
     uint32_t read_to;    /* The chunk after the last one that was read. */
     uint32_t unreported; /* Chunks before read_to that the swarm has not been told of. */
     uint64_t reported_ms;
+    bool is_cold; /* It was incomplete when the reader opened it, so it has no passthrough. */
 };
 
 static void shuffle_extents(struct fan *fan, struct extent *extents, uint32_t n)
@@ -99,15 +100,27 @@ static void note_read(struct fan *fan, uint32_t node, uint16_t number)
     }
 }
 
+/* Returns when the reader is ready for the next chunk. */
+static uint64_t consume_chunk(struct fan *fan, uint32_t node, uint16_t number)
+{
+    const struct fanout_options *options = fan->options;
+    const struct fan_node *self = &fan->nodes[node];
+    const uint32_t size = replica_merkle_chunk_size(fan->contents[number].length, self->reader.cursor);
+    const double ns_per_byte = options->read_rate > 0 ? NS_PER_S / (double)options->read_rate
+                               : options->mounted     ? 0
+                                                      : self->down.ns_per_unit;
+    const uint64_t read_ns =
+        options->mounted ? cpu_read(fan, node, size, !self->reader.files[number].is_cold) : 0;
+    return larger(read_ns, fan->now_ns + (uint64_t)(size * ns_per_byte));
+}
+
 static void read_chunk(struct fan *fan, uint32_t node)
 {
     struct fan_node *self = &fan->nodes[node];
     struct reader *reader = &self->reader;
     uint16_t number = reader->extents[reader->extent].file;
     const struct store_file *file = &self->store.files[number];
-    double ns =
-        replica_merkle_chunk_size(file->id.length, reader->cursor) *
-        (fan->options->read_rate > 0 ? NS_PER_S / (double)fan->options->read_rate : self->down.ns_per_unit);
+    reader->files[number].is_cold |= fan->options->mapped || file->present < file->chunks;
     if (!store_has_chunk(file, reader->cursor)) {
         reader->waiting = true;
         reader->waiting_ns = fan->now_ns;
@@ -118,7 +131,7 @@ static void read_chunk(struct fan *fan, uint32_t node)
     reader->reading = reader->started = true;
     happenings_push(
         &fan->queue,
-        &(struct happening){.kind = HAPPENING_READ, .at_ns = fan->now_ns + (uint64_t)ns, .node = node});
+        &(struct happening){.kind = HAPPENING_READ, .at_ns = consume_chunk(fan, node, number), .node = node});
 }
 
 /* This runs within a step, so the reader continues in a happening of its own. */

@@ -59,12 +59,23 @@ static void summarize_costs(const struct fanout_options *options, const struct f
     }
 }
 
+static double steady_rate(const struct fanout_options *options, const struct fanout_result *result)
+{
+    const size_t from = FANOUT_STEPS / 2, to = FANOUT_STEPS * 9 / 10;
+    double longest_s = 0;
+    for (const struct fanout_node *node = result->nodes + 1; node < result->nodes + result->nodes_n; node++)
+        if (counts(node))
+            longest_s = fmax(longest_s, (double)(node->progress_s[to] - node->progress_s[from]));
+    return longest_s > 0 ? (double)(options->size * (to - from)) / FANOUT_STEPS / longest_s : 0;
+}
+
 void fanout_result_summarize(const struct fanout_options *options, const struct fanout_result *result,
                              struct fanout_summary *ret_summary)
 {
     double *ratios = fanout_run_calloc(result->nodes_n, sizeof *ratios), size = (double)options->size;
     double link_s = size / (double)options->rate;
     *ret_summary = (struct fanout_summary){.seed = (double)result->nodes[0].sent / size,
+                                           .steady_rate = steady_rate(options, result),
                                            .zone = (double)result->zone_bytes_max / size};
     for (size_t i = 1; i < result->nodes_n; i++) {
         const struct fanout_node *node = &result->nodes[i];

@@ -1,5 +1,6 @@
 /* A simulation from start to end: it creates the nodes, lets them join and crash, and processes the happenings. */
 #include "fanout/inside.h"
+#include "gossip/bucket_window.h"
 
 #define IDLE_MS     600000 /* If nothing arrives anywhere for this long, nothing will. */
 #define DETECTED_MS 10000  /* Until membership has detected a crash. */
@@ -27,6 +28,8 @@ void fanout_options_default(struct fanout_options *options)
         .zones = 1,
         .between = 10,
         .cores = 64,
+        .read_threads = 1,
+        .requests = GOSSIP_WINDOW_MAX,
         .costs = FANOUT_COSTS_MEASURED,
     };
     gossip_swarm_options_default(&options->swarm);

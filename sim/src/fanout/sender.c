@@ -108,7 +108,8 @@ static void open_connection(struct fan *fan, struct pair *pair)
 
 static void open_if_needed(struct fan *fan, struct pair *pair)
 {
-    if (pair->waiting != NULL && !pair->opening && pairs_may_connect(fan, pair))
+    if (pair->waiting != NULL && !pair->opening && !is_bucket(fan, pair->from) &&
+        pairs_may_connect(fan, pair))
         open_connection(fan, pair);
 }
 
@@ -134,6 +135,8 @@ static void assign_waiting(struct fan *fan, struct pair *pair)
     if (idle != NULL) {
         sender_fill(fan, idle, fan->now_ns);
         wire_resume(fan, idle);
+    } else if (is_bucket(fan, pair->from)) {
+        open_connection(fan, pair);
     }
     open_if_needed(fan, pair);
 }
@@ -143,7 +146,6 @@ static struct run *make_run(const struct gossip_upload *upload)
     struct run *run = fanout_run_calloc(1, sizeof *run);
     struct replica_piece piece = upload->piece;
     assert(upload->following < GOSSIP_RUN_MAX);
-    assert(upload->following == 0 || piece.kind == REPLICA_PIECE_CHUNK);
     *run = (struct run){
         .file = store_file_number(&upload->content), .piece = piece, .following = upload->following};
     for (uint32_t i = 0; i <= upload->following; i++, piece.index++)
@@ -156,6 +158,8 @@ void sender_upload(struct fan *fan, uint32_t from, uint32_t to, const struct gos
     struct pair *pair = pairs_obtain(fan, from, to);
     struct run *run = make_run(upload);
     struct fanout_node *figures = &fan->result->nodes[to];
+    /* Only a bucket sends several pages of ids at once. */
+    assert(upload->following == 0 || upload->piece.kind == REPLICA_PIECE_CHUNK || is_bucket(fan, from));
     if (fan->nodes[to].dead) {
         end_upload(fan, pair, run, fan->now_ns, REPLICA_E_UNAVAILABLE);
         return;

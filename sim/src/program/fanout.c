@@ -1,5 +1,6 @@
 /* fanout: one node has a content, and many want it at once (fanout/fanout.h). */
 #include "fanout/fanout.h"
+#include "gossip/bucket_window.h"
 #include "program/arguments.h"
 #include "program/clock.h"
 #include "program/fanout_page.h"
@@ -27,6 +28,7 @@ static int print_result(const struct fanout_options *options, const struct fanou
     if (options->zones > 1)
         printf("into a zone    %.2f of the size\n", summary.zone);
     printf("elapsed        %.3f s\n", summary.last_s);
+    printf("steady rate    %.3f GB/s\n", summary.steady_rate / 1e9);
     printf("messages       %.3f per MiB delivered\n", summary.messages_per_mib);
     printf("single threads %.3f s of CPU time per GiB, on the busiest node\n", summary.single_s_per_gib);
     printf("all threads    %.2f s of CPU time per GiB delivered (loop %.4f, transport %.4f)\n",
@@ -61,7 +63,8 @@ int verb_fanout(int argc, char **argv)
              join_over = 0, leave = 0, socket_kib = 128, seed = 1;
     uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, difference = 0, cores,
              window_kib;
-    uint64_t tensor = FANOUT_TENSOR_CHUNKS, read_rate = 0;
+    uint64_t tensor = FANOUT_TENSOR_CHUNKS, read_rate = 0, read_threads = 1, request_rate = 0, request_ms = 0,
+             requests = GOSSIP_WINDOW_MAX;
     const char *page = NULL, *latency = NULL, *zone_latency = NULL, *costs = NULL;
     struct fanout_options options;
     struct fanout_result result;
@@ -129,8 +132,14 @@ int verb_fanout(int argc, char **argv)
          .help = "with --sequential or --mapped: `remora warm` runs meanwhile",
          .flag = &options.warm},
         {.name = "--mounted",
-         .help = "no effect: a mount reads like any other program",
-         .flag = &(bool){false}},
+         .help = "readers use a mount, and are as fast as its CPU costs allow",
+         .flag = &options.mounted},
+        {.name = "--read-threads",
+         .value = "N",
+         .help = "with --mounted: the threads of a reader",
+         .number = &read_threads,
+         .min = 1,
+         .max = 1024},
         {.name = "--mapped",
          .help = "nodes read tensors, each node in its own random order",
          .flag = &options.mapped},
@@ -148,10 +157,26 @@ int verb_fanout(int argc, char **argv)
          .flag = &options.headers},
         {.name = "--read-rate",
          .value = "MB",
-         .help = "what a reader consumes per second; 0: as much as its link carries",
+         .help = "what a reader consumes per second; 0: as much as its link or mount carries",
          .number = &read_rate,
          .max = 1000000},
         {.name = "--bucket", .help = "the seed is a bucket", .flag = &options.bucket},
+        {.name = "--request-rate",
+         .value = "MB",
+         .help = "with --bucket: throughput per second of one request; 0: unlimited",
+         .number = &request_rate,
+         .max = 1000000},
+        {.name = "--request-latency",
+         .value = "MS",
+         .help = "with --bucket: mean time to the first byte of a request",
+         .number = &request_ms,
+         .max = 5000},
+        {.name = "--bucket-requests",
+         .value = "N",
+         .help = "with --bucket: the most concurrent requests of a node",
+         .number = &requests,
+         .min = 1,
+         .max = GOSSIP_WINDOW_MAX},
         {.name = "--fast-seed", .help = "the seed can fill all links at once", .flag = &options.fast_seed},
         {.name = "--files",
          .value = "N",
@@ -237,6 +262,10 @@ int verb_fanout(int argc, char **argv)
     options.files = (uint32_t)files;
     options.tensor = (uint32_t)tensor;
     options.read_rate = read_rate * 1000000;
+    options.read_threads = (uint32_t)read_threads;
+    options.request_rate = request_rate * 1000000;
+    options.request_ms = (uint32_t)request_ms;
+    options.requests = (uint32_t)requests;
     options.zone_rate = zone_rate * 125000;
     options.cores = (uint32_t)cores;
     options.difference = (uint32_t)difference;

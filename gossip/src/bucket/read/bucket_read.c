@@ -149,6 +149,7 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
 {
     struct bucket_download *download = context;
     struct url *url = answer->code == REPLICA_E_DENIED ? find_url(download->reader, download) : NULL;
+    download->throttles += answer->throttles;
     if (url != NULL)
         url->until_ms = 0;
     if (answer->code == REPLICA_E_DENIED && download->may_renew) {
@@ -217,6 +218,7 @@ static int start_request(struct bucket_download *download)
 int bucket_read_start(struct bucket_reader *reader, struct bucket_download *download)
 {
     download->reader = reader;
+    download->throttles = 0;
     if (part_of(download) != NULL)
         bucket_read_prefix_guess(reader->bucket, download);
     return start_request(download);

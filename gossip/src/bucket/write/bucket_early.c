@@ -1,6 +1,7 @@
 #include "bucket/write/bucket_early.h"
 
 #include "replica/array.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -120,9 +121,11 @@ static void remove_stream(struct gossip_bucket *bucket, struct bucket_volume *vo
     free(stream);
 }
 
-/* Half of the requests are left to commits. */
+/* A part of the window is left to commits. */
 static int tend_streams(struct gossip_bucket *bucket, struct bucket_volume *volume)
 {
+    const uint32_t window = request_window_get(&bucket->upload_window, bucket->time.now_ms).size;
+    const size_t most = window - replica_min(window, GOSSIP_WINDOW_USUAL) / 2;
     size_t running = 0;
     int rv = 0;
     REPLICA_LIST_EACH (struct early_stream, stream, &volume->streams, link)
@@ -133,7 +136,7 @@ static int tend_streams(struct gossip_bucket *bucket, struct bucket_volume *volu
         else
             running += stream->running;
     REPLICA_LIST_EACH (struct early_stream, stream, &volume->streams, link)
-        for (; rv == 0 && stream->queued.n > 0 && 2 * running < bucket->options.requests &&
+        for (; rv == 0 && stream->queued.n > 0 && running < most &&
                stream->bytes >= bucket->options.direct_bytes &&
                bucket->time.now_ms >= stream->paused_until_ms &&
                status_of(bucket, stream).state == REPLICA_STREAM_OPEN;

@@ -440,11 +440,11 @@ static void add_load(const struct upload *upload, struct load *load)
 /* Older uploads come first, but each may have one transfer, so that a small commit does not wait for a large one. */
 static int add_transfers(struct gossip_bucket *bucket, struct upload *upload, struct load *load)
 {
+    const uint32_t window = request_window_get(&bucket->upload_window, bucket->time.now_ms).size;
     struct load own = {.sending = 0};
     int rv = 0;
     add_load(upload, &own);
-    while (rv == 0 && upload->transfers.n < TRANSFERS_MAX &&
-           (own.sending == 0 || load->sending < bucket->options.requests)) {
+    while (rv == 0 && upload->transfers.n < TRANSFERS_MAX && (own.sending == 0 || load->sending < window)) {
         const size_t before = own.sending;
         rv = add_transfer(bucket, upload);
         own.sending = 0;

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 
 #define FETCHES_MAX 256 /* of one transfer at a time */
+#define MEASURED_PART 4   /* Objects below this part of the usual size say little about the bandwidth. */
 
 static void schedule(struct gossip_bucket *bucket, struct transfer *transfer, enum transfer_stage stage,
                      uint32_t pause_ms)
@@ -239,9 +240,26 @@ static struct gossip_bucket_order *new_body_order(const struct gossip_bucket *bu
     return order;
 }
 
+/* Objects that wait for their digest do not count, so the window does not grow while the CPUs are the limit. */
+static void adjust_window(struct gossip_bucket *bucket, const struct transfer *ended,
+                          const struct bucket_answer *answer)
+{
+    struct request_sample sample = {.took_ms = bucket->time.now_ms - ended->put_ms};
+    if (ended->object.size >= bucket->options.object_bytes / MEASURED_PART)
+        sample.bytes = ended->object.size;
+    REPLICA_LIST_EACH (const struct upload, upload, &ended->upload->volume->uploads, link)
+        REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link)
+            sample.in_flight += transfer->stage > TRANSFER_DIGESTING;
+    if (answer->throttles > 0)
+        request_window_throttle(&bucket->upload_window, answer->throttles, bucket->time.now_ms);
+    else if (answer->code == 0)
+        request_window_note(&bucket->upload_window, sample, bucket->time.now_ms);
+}
+
 static int on_put(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct transfer *transfer = context;
+    adjust_window(bucket, transfer, answer);
     if (answer->code != 0)
         return recover(bucket, transfer, answer);
     transfer->stage = TRANSFER_REGISTERING;
@@ -257,6 +275,7 @@ static int put(struct gossip_bucket *bucket, struct transfer *transfer, const st
 {
     struct gossip_bucket_order *order;
     transfer->stage = TRANSFER_PUTTING;
+    transfer->put_ms = bucket->time.now_ms;
     transfer->object.id = ticket->object;
     transfer->nonce = ticket->nonce;
     order = new_body_order(bucket, transfer, GOSSIP_BUCKET_PUT);

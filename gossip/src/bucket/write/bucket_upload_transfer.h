@@ -37,6 +37,7 @@ struct transfer {
     enum transfer_stage stage;
     bool is_due; /* The stage is not running, and a tick begins it at due_ms. */
     uint64_t due_ms;
+    uint64_t put_ms;        /* when its last PUT began */
     uint64_t busy_since_ms; /* 0: the last answer was not BUSY */
     unsigned failures;
     uint64_t bytes; /* what it adds to the upload's progress */

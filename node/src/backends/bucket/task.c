@@ -46,6 +46,7 @@ static void request_ended(struct s3_request *request)
         [S3_COPY] = NODE_BUCKET_COPY};
     struct node_bucket_task *task = request->context;
     const enum s3_cause cause = request->error.cause;
+    task->throttles += (uint32_t)request->traffic.throttles;
     if (request->traffic.requests > 0) {
         node_bucket_ledger_add_traffic(&task->orders->ledger, &task->order->volume,
                                        OPERATIONS[request->operation], &request->traffic);
@@ -164,6 +165,7 @@ static void report_result(void *context)
     }
     count_result(task);
     result.code = task->code;
+    result.throttles = task->throttles;
     result.data = task->data.data;
     result.size = task->code == 0 ? task->data.size : 0;
     host->report(host->context, &event, false);

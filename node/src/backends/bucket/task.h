@@ -68,6 +68,7 @@ struct node_bucket_task {
     struct node_bucket_origin_read *origin; /* during the request to an origin */
     struct node_bucket_decryptor *decryptor;
 
+    uint32_t throttles;
     int code;
     struct s3_error error; /* Its cause is S3_OK after a failure for which the bucket is not to blame. */
     struct replica_buffer data;

@@ -115,6 +115,7 @@ static int make_peer(struct node *node, char **ret_message)
     if (options.replication.log_bytes > node_store_log_size(node->store))
         options.replication.log_bytes = node_store_log_size(node->store);
     options.bucket = node->config->bucket;
+    options.bucket.requests = node_orders_requests_max(node);
     options.bucket.count_traffic = http_transfer_count_traffic;
     options.principal = node->principal;
     options.secret = node_identity_secret(node->store->curve_secret);

@@ -2,8 +2,24 @@
 
 #include "backends/bucket/orders.h"
 #include "daemon/shell/node_internal.h"
+#include "gossip/bucket_window.h"
+#include "platform/process/descriptors.h"
+#include "platform/process/resources.h"
+#include "replica/number.h"
 
 #include <stdlib.h>
+
+/* A request has buffers of 1.5 MiB, and each direction gets a sixteenth of the memory. */
+#define MEMORY_PER_REQUEST ((uint64_t)24 << 20)
+
+uint32_t node_orders_requests_max(const struct node *node)
+{
+    const uint64_t affordable =
+        replica_min(node_resources_memory() / MEMORY_PER_REQUEST, node_descriptors_bucket_max());
+    return node->config->bucket.requests != 0
+               ? node->config->bucket.requests
+               : (uint32_t)replica_clamp(affordable, GOSSIP_WINDOW_USUAL, GOSSIP_WINDOW_MAX);
+}
 
 static void report_event(void *context, struct gossip_peer_event *event, bool needs_sync)
 {
@@ -23,7 +39,7 @@ static int create_orders(struct node *node)
     const struct node_bucket_orders_host host = {.loop = node->loop,
                                                  .contents = node->store->contents,
                                                  .movers = node->movers,
-                                                 .transfers = node->config->bucket.requests,
+                                                 .transfers = node_orders_requests_max(node),
                                                  .is_data_plain = node->config->data_plain,
                                                  .context = node,
                                                  .report = report_event,

@@ -2,6 +2,8 @@
 #ifndef NODE_NODE_ORDERS_H
 #define NODE_NODE_ORDERS_H
 
+#include <stdint.h>
+
 struct node;
 
 /* Reads the file of --bucket-key, if there is one, once the store and the movers exist. After an error, the former keys
@@ -13,5 +15,7 @@ void node_orders_reload_keys(struct node *node);
 void node_orders_take(struct node *node);
 /* The node is ending, and its movers are still there. */
 void node_orders_close(struct node *node);
+/* The limit of the window of uploads, and of that of downloads. */
+uint32_t node_orders_requests_max(const struct node *node);
 
 #endif

@@ -1,4 +1,5 @@
 #include "client/socket_path.h"
+#include "gossip/bucket_window.h"
 #include "gossip/control.h"
 #include "platform/config/config_internal.h"
 #include "platform/hub/repo.h"
@@ -24,8 +25,7 @@
 #define HISTORY_PERCENT_MAX  100000
 #define BUCKET_PERIOD_MS_MIN 50
 #define BUCKET_PERIOD_MS_MAX                                                                                 \
-    (7 * SECONDS_MAX * 1000)    /* S3 accepts no presigned URL that is valid for longer. */
-#define BUCKET_REQUESTS_MAX 256 /* Each needs a connection. */
+    (7 * SECONDS_MAX * 1000) /* S3 accepts no presigned URL that is valid for longer. */
 #define AUDIT_FILE_DEFAULT  (64ull << 20)
 #define HUB_SIZE_DEFAULT    (500ull << 30)
 #define LISTEN_DEFAULT      "tcp://127.0.0.1:7410"
@@ -67,6 +67,7 @@ int node_config_init(struct node_config *config)
     config->hub.size = HUB_SIZE_DEFAULT;
     config->hub.refresh_ms = 60000;
     gossip_bucket_options_default(&config->bucket);
+    config->bucket.requests = 0; /* The node derives it from its resources. */
     socket_path_default(socket_path, sizeof socket_path);
     memset(host, 0, sizeof host);
     if (gethostname(host, sizeof host - 1) != 0 || host[0] == '\0')
@@ -268,8 +269,8 @@ static const struct setting SETTINGS[] = {
      "a commit with less new data sends it to the voters instead of the bucket (default 4M)"},
     {"bucket-object-size", BYTES, AT(bucket.object_bytes), 0, 0, "SIZE",
      "the usual size of the objects that this node uploads, from 1M to 64M (default 16M)"},
-    {"bucket-requests", NUMBER, AT(bucket.requests), 1, BUCKET_REQUESTS_MAX, "N",
-     "concurrent uploads to buckets, and concurrent downloads (default 32)"},
+    {"bucket-requests", NUMBER, AT(bucket.requests), 1, GOSSIP_WINDOW_MAX, "N",
+     "the most concurrent uploads to buckets, and downloads (default 32 to 512, by memory)"},
     {"bucket-url-lifetime", MILLISECONDS, AT(bucket.url_ms), 1000, BUCKET_PERIOD_MS_MAX, "S",
      "how long the presigned URLs that this voter issues are valid (default 15m)"},
     {"bucket-archive-interval", MILLISECONDS, AT(bucket.archive_ms), BUCKET_PERIOD_MS_MIN,

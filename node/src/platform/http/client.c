@@ -39,6 +39,11 @@ bool http_client_is_transient(unsigned status)
     return status == 408 || status == 429 || status == 500 || (status >= 502 && status <= 504);
 }
 
+static bool is_throttled(const struct http_request *request)
+{
+    return request->response.status == 429 || request->response.status == 503;
+}
+
 static void set_failure(struct http_request *request, enum http_failure failure, const char *message)
 {
     request->failure = failure;
@@ -125,10 +130,9 @@ static bool take_attempt(const struct http_client *client, struct http_request *
 {
     struct http_internal *internal = &request->internal;
     const uint64_t now_ms = node_now_ms(), until_ms = internal->trouble_ms + request->throttle_ms;
-    const unsigned status = request->response.status;
     if (now_ms >= until_ms) {
         internal->throttled = 0;
-    } else if ((status == 429 || status == 503) && after_s <= (until_ms - now_ms) / 1000) {
+    } else if (is_throttled(request) && after_s <= (until_ms - now_ms) / 1000) {
         internal->throttled++;
         return true;
     }
@@ -190,6 +194,7 @@ static void count_attempt(struct http_counters *counters, const struct http_requ
     counters->requests++;
     counters->errors +=
         request->failure == HTTP_OK ? request->response.status >= 400 : request->failure != HTTP_CANCELLED;
+    counters->throttles += is_throttled(request);
     counters->connections += outcome->connections;
     counters->bytes_sent += outcome->bytes_sent;
     counters->bytes_received += outcome->bytes_received;

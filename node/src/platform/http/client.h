@@ -57,6 +57,7 @@ struct http_counters {
     uint64_t requests; /* attempts, including retries and redirects */
     uint64_t retries;
     uint64_t errors; /* attempts without a response, or with a status from 400 on */
+    uint64_t throttles; /* responses with the status 429 or 503 */
     uint64_t connections;
     uint64_t bytes_sent, bytes_received;
 };

@@ -30,6 +30,7 @@
 #define MOUNTS_SHARE      16
 #define PLACES_SHARE      4
 #define HUB_SHARE         16
+#define BUCKET_SHARE      32
 #define UNREAD_SHARE      16
 
 static atomic_size_t places, mounts; /* that are taken */
@@ -126,6 +127,11 @@ void node_descriptors_set_mounts(size_t n)
 size_t node_descriptors_hub_max(void)
 {
     return limit() / HUB_SHARE;
+}
+
+size_t node_descriptors_bucket_max(void)
+{
+    return limit() / BUCKET_SHARE;
 }
 
 size_t node_descriptors_unread_max(void)

@@ -39,6 +39,8 @@ size_t node_descriptors_mounts_max(void);
 void node_descriptors_set_mounts(size_t n); /* how many there are */
 /* How many clients the Hub endpoint may have. */
 size_t node_descriptors_hub_max(void);
+/* How many requests to buckets may be in flight in each direction. */
+size_t node_descriptors_bucket_max(void);
 /* How many descriptors may wait in the replies to one connection. */
 size_t node_descriptors_unread_max(void);
 

@@ -118,6 +118,7 @@ static void add_traffic(struct http_counters *sum, const struct http_counters *m
     sum->requests += more->requests;
     sum->retries += more->retries;
     sum->errors += more->errors;
+    sum->throttles += more->throttles;
     sum->connections += more->connections;
     sum->bytes_sent += more->bytes_sent;
     sum->bytes_received += more->bytes_received;

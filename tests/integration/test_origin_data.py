@@ -107,7 +107,7 @@ class Case(unittest.TestCase):
         with node.api() as api, self.assertRaises(remora.ApiError) as caught:
             api.call("fs.read", view=api.view(self.volume, read_only=True), path=name, offset=offset, length=1)
         self.assertEqual(caught.exception.symbol, symbol, caught.exception)
-        self.assertRegex(str(caught.exception), f"//.*{self.volume}/{name}: .*{cause}")
+        self.assertRegex(str(caught.exception), f"//.*{self.volume}(@main)?/{name}: .*{cause}")
 
     def copies(self, files):
         return sum(self.bucket.sizes) / sum(map(len, files.values()))
@@ -133,7 +133,7 @@ class OneNode(Case):
 
     def test_get_replaces_damaged_data(self):
         files = self.create(small=noise(1000), medium=noise(200000), large=noise(2 * MIB))
-        self.voter.cli("warm", self.volume)
+        self.voter.cli("warm", "--wait", self.volume)
         self.voter.stop()
         for data in files.values():
             damage.rot(self.voter, data)
@@ -284,7 +284,7 @@ class Fleet(Case):
 
     def test_damage_does_not_spread(self):
         files = self.create()
-        self.caches[0].cli("warm", self.volume)
+        self.caches[0].cli("warm", "--wait", self.volume)
         for data in files.values():
             damage.rot(self.caches[0], data)
         self.check(self.caches[1], files)
@@ -295,7 +295,7 @@ class Fleet(Case):
         key = os.path.join(self.cluster.directory, "scoped.key")
         remora.run("keygen", key, "--from", self.cluster.key, "--role", "cache", "--volume", self.volume + ":ro", check=True)
         scoped = self.add_cache("scoped", key=key, credentials=True)
-        credential = json.loads(remora.run("key", "list", key, "--json", check=True).stdout)[-1]["id"]
+        credential = json.loads(remora.run("key", "list", key, "--json", check=True).stdout)["keys"][-1]["id"]
 
         def set_trust(option):
             self.voter.cli("volume", "set", self.volume, option, credential)
@@ -329,6 +329,19 @@ class SmallCache(Case):
     def test_a_file_passes_through_a_smaller_cache(self):
         files = self.create(large=noise(40 * MIB))
         self.check(self.cluster.add_cache("small", "--cache-size", "16M", credentials=True), files)
+
+
+class SlowVoter(Case):
+    arguments = ("--upload-limit", "16M")
+
+    @remora.full("five nodes share a slow link")
+    def test_caches_without_credentials_read_together(self):
+        """The voter becomes a partial holder in their swarm, and must remain their relay."""
+        files = self.create(large=noise(48 * MIB))
+        caches = [self.cluster.add_cache(f"c{i}") for i in range(5)]
+        with concurrent.futures.ThreadPoolExecutor(len(caches)) as pool:
+            list(pool.map(lambda node: self.check(node, files), caches))
+        self.assertLessEqual(self.copies(files), 1.1)
 
 
 class Plain(Case):

@@ -12,6 +12,8 @@ import threading
 import time
 import unittest
 
+import botocore.handlers
+
 import buckets
 import remora
 from origins import OriginCluster
@@ -20,7 +22,7 @@ MIB = 1 << 20
 SIZES = {"tiny": 9, "d/small": 70000, "d/a b+%é": 300000, "chunk": MIB, "d/e/two": MIB + 9, "large": 6 * MIB + 100}
 SECONDS = float(os.environ.get("REMORA_DIFFERENTIAL_SECONDS", 0))
 SEED = int(os.environ.get("REMORA_SEED", random.randrange(1 << 30) if SECONDS else 1))
-OUTCOMES_MIN = remora.scale(8, 30)  # of each kind
+OUTCOMES_MIN = remora.scale(8, 30)  # listings, reads and failures
 
 
 class Model:
@@ -84,6 +86,8 @@ class Model:
 
 class Differential(unittest.TestCase):
     def compare(self, cluster, *options):
+        # botocore stalls for a minute after an empty upload that has an Expect header.
+        cluster.server.s3.meta.events.unregister("before-call.s3", botocore.handlers.add_expect_header)
         cluster.add_cache("direct", credentials=True)
         cluster.add_cache("keyless")
         model = Model(cluster)
@@ -93,7 +97,7 @@ class Differential(unittest.TestCase):
         cluster.create("v", *options)
         end = time.monotonic() + SECONDS / 5
         with remora.Threads(*[functools.partial(model.keep_reading, node) for node in cluster.nodes]) as readers:
-            while not readers.problems and (time.monotonic() < end or min(model.outcomes["read"], model.outcomes["failed"]) < OUTCOMES_MIN):
+            while not readers.problems and (time.monotonic() < end or min(len(model.listings), model.outcomes["read"], model.outcomes["failed"]) < OUTCOMES_MIN):
                 (model.refresh if model.random.random() < 0.25 else model.change)()
         model.refresh()
         for node in cluster.nodes:

@@ -798,8 +798,8 @@ struct swarm_holdings;
 void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to, struct swarm_holdings *map,
                     struct gossip_update *update);
 /* A MAP that offers all of a content that this voter relays from the bucket. It gives no turns. */
-void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
-                          const struct replica_content_id *content, struct gossip_update *update);
+void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to, struct swarm_holdings *map,
+                          struct gossip_update *update);
 void swarm_send_completed(struct gossip_swarm *swarm, const struct replica_id *to,
                           const struct replica_content_id *content);
 /* These chunks are here. */

@@ -212,7 +212,8 @@ const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code)
     const int code = fetch->import->code;
     if (!is_general(code))
         *ret_code = fetch->origin != NULL ? code : REPLICA_E_ABSENT;
-    else if (fetch->origin != NULL && code == REPLICA_E_DENIED && *ret_code != REPLICA_E_UNAVAILABLE)
+    else if (fetch->origin != NULL && fetch->origin->is_confirmed && code == REPLICA_E_DENIED &&
+             *ret_code != REPLICA_E_UNAVAILABLE)
         *ret_code = REPLICA_E_ORIGIN; /* No voter is left that could relay the object later. */
     else
         *ret_code = REPLICA_E_UNAVAILABLE;
@@ -221,6 +222,8 @@ const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code)
 
 int swarm_import_refusal(const struct swarm_fetch *fetch)
 {
+    if (fetch == NULL || fetch->import == NULL || fetch->import->is_active)
+        return 0;
     return fetch->origin != NULL && swarm_origin_is_cause(fetch->import->code) ? fetch->import->code
                                                                                : REPLICA_E_ABSENT;
 }
@@ -530,10 +533,12 @@ bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *vo
     struct replica_location location;
     const bool is_lessee = replica_origin_is(content) && swarm_import_is_coming(swarm, volume, content);
     if (!open_imports(swarm, volume) || !(has_seat(swarm, volume) || is_lessee) ||
-        content->length > REPLICA_CONTENT_SIZE_MAX ||
-        (holder != NULL && fetch->large == NULL && swarm_holder_is_asked(holder)))
+        content->length > REPLICA_CONTENT_SIZE_MAX)
         return false;
-    if (fetch != NULL && fetch->import != NULL && !fetch->import->is_active)
+    if (swarm_import_refusal(fetch) != 0) /* The asker learns the cause from the refusal of its request. */
+        return swarm_import_refusal(fetch) != REPLICA_E_ABSENT;
+    if (holder != NULL && fetch->large == NULL && swarm_holder_is_asked(holder) &&
+        (fetch->origin == NULL || gossip_control_has_seat(swarm->control, volume, asker)))
         return false;
     return swarm_import_check(swarm, swarm->bucket_ops->locate(swarm->bucket, &swarm->imports->locator,
                                                                volume, content, 0, NULL, &location));

@@ -42,7 +42,7 @@ void swarm_import_close(struct gossip_swarm *swarm);
 
 /* Whether the fetch relies on the bucket for what its peers lack. fetch may be NULL. */
 bool swarm_import_is_active(const struct swarm_fetch *fetch);
-/* The code with which a voter refuses the relays of a fetch whose import has failed. */
+/* The code with which a voter refuses the relays of a fetch (may be NULL); 0: its import has not failed. */
 int swarm_import_refusal(const struct swarm_fetch *fetch);
 /* Why the bucket has failed, which replaces the peers' verdict in *ret_code; NULL: it has not. The text is borrowed from the fetch. */
 const char *swarm_import_failure(const struct swarm_fetch *fetch, int *ret_code);

@@ -68,6 +68,8 @@ static int on_map(struct gossip_swarm *swarm, const struct gossip_principal *fro
     add_others(swarm, fetch, holder->volume, map.others.stores, map.others.n);
     swarm_holder_ready_all(swarm, fetch);
     holder = swarm_holder_find(fetch, &from->store); /* its place may have gone to another */
+    if (holder != NULL && swarm_origin_is_relay(holder) && map.state == SWARM_PARTIAL && !holder->connecting)
+        return 0;
     if (holder != NULL) {
         holder->turns = (map.features & SWARM_FEATURE_TURNS) != 0;
         holder->imports = (map.features & SWARM_FEATURE_IMPORTS) != 0;

@@ -106,8 +106,11 @@ void swarm_origin_explain(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     const struct gossip_volume *entry =
         swarm->bucket_ops->entry(swarm->bucket, swarm_import_volume(swarm, fetch));
     const int code = fetch->origin->relay_code, own = fetch->import->code;
+    const bool is_voter = entry != NULL && gossip_configuration_has_seat(&entry->configuration, &swarm->self);
     char reason[BUCKET_REASON_MAX];
-    if (entry == NULL || code == 0 || code == own || own == REPLICA_E_CHANGED || own == REPLICA_E_ORIGIN)
+    fetch->origin->is_confirmed = is_voter || code != 0;
+    if (entry == NULL || code == 0 || own == REPLICA_E_CHANGED || own == REPLICA_E_ORIGIN ||
+        (code == own && is_voter))
         return;
     snprintf(reason, sizeof reason, "cannot read %s/%.512s: %s", entry->origin.url, fetch->origin->object.key,
              describe_cause(code));

@@ -15,6 +15,7 @@
 struct swarm_origin {
     struct replica_origin_object object;
     int relay_code; /* why a voter could not read the object for this node; 0: none has failed */
+    bool is_confirmed; /* The last failure is that of a voter, which may be this node. */
 };
 
 /* Checks that a content may be wanted in that volume, and prepares its fetch unless it has one (`fetch`). *ret_origin is returned
@@ -34,6 +35,12 @@ void swarm_origin_identify(struct gossip_swarm *swarm, struct swarm_holder *hold
 /* Chunks are about to be requested from the holder. */
 void swarm_origin_permit(struct gossip_swarm *swarm, const struct swarm_holder *holder);
 
+/* Whether the holder is a voter that relays a large object. It gives no turns, although it may be the only source of a whole fleet.
+ * It also fetches the object, and what it says as a partial holder does not withdraw its offer. */
+static inline bool swarm_origin_is_relay(const struct swarm_holder *holder)
+{
+    return holder->fetch->origin != NULL && holder->state == SWARM_WHOLE && !holder->turns;
+}
 /* Whether a voter passes this result of a download on to the peers for which it relays. */
 bool swarm_origin_is_cause(int code);
 /* A holder has refused a piece with that code. */

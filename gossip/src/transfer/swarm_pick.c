@@ -9,6 +9,7 @@
 #include "replica/span.h"
 
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_origin.h"
 
 #include <assert.h>
 #include <string.h>
@@ -121,7 +122,7 @@ static uint64_t useful(const struct gossip_swarm *swarm, const struct swarm_hold
         chunks &= swarm_import_is_active(holder->fetch) && !swarm_bases_are_promising(holder->fetch)
                       ? 0
                       : swarm_zone_imports(holder, word);
-    if (chunks != 0 && holder->turns && holder->state == SWARM_WHOLE)
+    if (chunks != 0 && (holder->turns || swarm_origin_is_relay(holder)) && holder->state == SWARM_WHOLE)
         chunks &= spares_writer(swarm, holder) ? 0 : ~coming(swarm, holder->fetch, word);
     return chunks;
 }
@@ -278,7 +279,7 @@ static bool leaves_the_choice(const struct swarm_holder *holder, uint32_t low, u
     if (holder->far)
         return false;
     if (holder->state == SWARM_WHOLE)
-        return named != SWARM_FROM_ANY && (named < low || named >= end);
+        return swarm_origin_is_relay(holder) || (named != SWARM_FROM_ANY && (named < low || named >= end));
     return holder->present >= holder->fetch->large->present + swarm_lead(holder->fetch->large);
 }
 

@@ -124,6 +124,9 @@ int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const
               ? is_own_duty(swarm, peer, item)
               : !item->turn && swarm_import_relays(swarm, &item->volume, &item->content, &peer->store)))
         return REPLICA_E_ABSENT;
+    const int refusal = swarm_import_refusal(swarm_fetch_find(swarm, &item->content));
+    if (refusal != 0 && !item->reads_through)
+        return refusal;
     if (!is_within_limits(&swarm->group, peer, size_of(item)) ||
         (!item->reads_through && !fits_cache(swarm, size_of(item))))
         return REPLICA_E_BUSY;

@@ -107,11 +107,11 @@ void swarm_send_map(struct gossip_swarm *swarm, const struct replica_id *to, str
     send(swarm, to, SWARM_MAP, update);
 }
 
-void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to,
-                          const struct replica_content_id *content, struct gossip_update *update)
+void swarm_send_relay_map(struct gossip_swarm *swarm, const struct replica_id *to, struct swarm_holdings *map,
+                          struct gossip_update *update)
 {
-    const struct swarm_holdings map = {.content = *content, .state = SWARM_WHOLE};
-    REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, &map);
+    map->state = SWARM_WHOLE;
+    REPLICA_ENCODE(new_payload(swarm), swarm_wire_map, map);
     send(swarm, to, SWARM_MAP, update);
 }
 

@@ -73,6 +73,8 @@ static bool connect_back(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     swarm_peer_revive(swarm, holder->peer);
     swarm_origin_identify(swarm, holder, from);
     holder->connected = true;
+    if (swarm_origin_is_relay(holder))
+        return true;
     holder->may_read =
         swarm->directory.may_read(swarm->directory.context, &swarm->volumes[fetch->volume], from);
     holder->turns = (features & SWARM_FEATURE_TURNS) != 0;
@@ -101,7 +103,14 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         else if (here == REPLICA_CONTENTS_PARTIAL)
             state = SWARM_PARTIAL;
         if (state != SWARM_WHOLE && !imports && swarm_import_relays(swarm, volume, content, &from->store)) {
-            swarm_send_relay_map(swarm, &from->store, content, update);
+            if (replica_origin_is(
+                    content)) { /* A whole fleet may lack credentials, and must still form a swarm. */
+                map.others.n = swarm_ledger_others(swarm, content, &from->store, map.others.stores);
+                if (may_supply)
+                    swarm_ledger_remember(swarm, content, &from->store,
+                                          (features & SWARM_FEATURE_FETCHES) != 0);
+            }
+            swarm_send_relay_map(swarm, &from->store, &map, update);
             return;
         }
         if (state != SWARM_WHOLE)
@@ -350,12 +359,12 @@ static void queue_items(struct gossip_swarm *swarm, const struct gossip_principa
     }
 }
 
-/* Those refused with that code, moved to the front of items. */
-static size_t gather(struct swarm_item *items, size_t from, size_t n, int code)
+/* Moves the items that were refused as BUSY, or else for any other reason, to the front. */
+static size_t gather(struct swarm_item *items, size_t from, size_t n, bool is_busy)
 {
     size_t end = from;
     for (size_t i = from; i < n; i++)
-        if (items[i].code == code) {
+        if (items[i].code != 0 && (items[i].code == REPLICA_E_BUSY) == is_busy) {
             struct swarm_item item = items[i];
             items[i] = items[end];
             items[end++] = item;
@@ -376,8 +385,8 @@ void swarm_serve_asks(struct gossip_swarm *swarm, const struct gossip_principal 
         given -= items[i].turn;
     }
     queue_items(swarm, from, peer, items, n, update);
-    absent = gather(items, 0, n, REPLICA_E_ABSENT);
-    busy = gather(items, absent, n, REPLICA_E_BUSY);
+    absent = gather(items, 0, n, false);
+    busy = gather(items, absent, n, true);
     if (absent > 0)
         swarm_send_refuse(swarm, &from->store, items, absent, NULL, 0, update);
     if (busy > absent) {

@@ -43,7 +43,7 @@ static void judge_result(struct node_bucket_task *task, enum node_bucket_version
     const enum s3_cause cause = error->cause;
     if (verdict == NODE_BUCKET_OTHER_VERSION || cause == S3_E_CHANGED || cause == S3_E_NO_OBJECT ||
         (cause == S3_OK && verdict == NODE_BUCKET_NO_BODY)) {
-        node_bucket_task_fail(task, REPLICA_E_CHANGED, S3_E_CHANGED,
+        node_bucket_task_fail(task, REPLICA_E_CHANGED, S3_OK /* The origin works. */,
                               "the object was %s after it was listed; run `remora refresh`, and reload",
                               cause == S3_E_NO_OBJECT ? "deleted" : "changed");
     } else if (verdict == NODE_BUCKET_UNPROVEN || cause == S3_E_PROTOCOL) {

@@ -134,6 +134,7 @@ static void response_ended(struct http_request *http)
     const bool is_answered = http->failure == HTTP_OK && !http_client_is_transient(status);
     node_bucket_ledger_add_traffic(&task->orders->ledger, &task->order->volume,
                                    is_head(http) ? NODE_BUCKET_HEAD : NODE_BUCKET_GET, &http->traffic);
+    task->throttles += (uint32_t)http->traffic.throttles;
     read->has_lost_shortcut = read->has_shortcut && is_answered && status / 100 == 4;
     if (shortcut != NULL)
         review_shortcut(shortcut, read);

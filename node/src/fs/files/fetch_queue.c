@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/number.h"
+#include "replica/origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -54,13 +55,14 @@ static uint64_t weight_of(const struct request *request)
     return replica_clamp(request->content.length, WEIGHT_MIN, WEIGHT_MAX);
 }
 
+/* The latency of an origin varies by more than QUEUEING_MS without any queue, and a read that misses overtakes its downloads. */
 static void adapt_window(struct node_fetch_queue *queue, const struct request *request)
 {
     const uint64_t took_ms = queue->progress_ms - request->asked_ms;
     const uint64_t weight = replica_clamp(weight_of(request), 0, queue->window);
     if (took_ms < queue->fastest_ms)
         queue->fastest_ms = took_ms;
-    if (took_ms > queue->fastest_ms + QUEUEING_MS)
+    if (took_ms > queue->fastest_ms + QUEUEING_MS && !replica_origin_is(&request->content))
         queue->window = replica_clamp(queue->window - weight / 2, WINDOW_MIN, WINDOW_MAX);
     else if (queue->is_full)
         queue->window = replica_clamp(queue->window + weight, WINDOW_MIN, WINDOW_MAX);

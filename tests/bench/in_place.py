@@ -36,6 +36,7 @@ def rclone_mount(server, endpoint, options):
                 os.listdir(top)
                 yield top
             finally:
+                subprocess.run(["fusermount3", "-uz", top], check=False)
                 process.terminate()
 
 

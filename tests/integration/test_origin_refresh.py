@@ -205,7 +205,7 @@ class Failover(PagesTest):
 
     def lister(self):
         with self.node.api() as api:
-            name = api.call("volume.info", name=self.volume)["voters"][0]["name"]
+            name = api.call("volume.info", name=self.volume)["voters"][0]
         return next(node for node in self.cluster.nodes if node.name == name)
 
     def test_another_voter_lists_after_a_stop_or_a_crash(self):

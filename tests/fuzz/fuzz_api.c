@@ -140,6 +140,7 @@ static void start_node(void)
     int fd;
     /* An input may name a bucket. No server can listen on port 0. */
     assert(setenv("AWS_ENDPOINT_URL_S3", "http://127.0.0.1:0", 1) == 0);
+    assert(setenv("HF_ENDPOINT", "http://127.0.0.1:0", 1) == 0);
     assert(setenv("AWS_ACCESS_KEY_ID", "none", 1) == 0 && setenv("AWS_SECRET_ACCESS_KEY", "none", 1) == 0);
     assert(setenv("AWS_EC2_METADATA_DISABLED", "true", 1) == 0);
     assert(mkdtemp(directory) != NULL);

@@ -169,6 +169,29 @@ class Listing(PagesTest):
         self.assertEqual(self.node.cli("cat", self.volume, "README.md").stdout, b"1")
         hub.repositories[name].tokens = ()
         self.fails(1, "does not exist or is private")
+        hub.spent["api", origins.TOKEN] = 300
+        self.addCleanup(hub.spent.clear)
+        self.fails(3, "rate limit")
+
+    def test_a_purge_during_a_listing_does_not_fail_it(self):
+        self.create(["d/a", "b"])
+        self.refresh()
+        self.pages.reset([("d/a", 2, "f"), "b"])
+        proceed = self.hold()
+        result = self.start(self.refresh)
+        remora.wait_for("a listing", lambda: self.pages.listings)
+        self.cluster[1].cli("purge", self.volume, "d/a")
+        proceed.set()
+        result.result()
+        self.assertEqual(self.tree(), {"d": None, "d/a": 2, "b": 1})
+
+    def test_the_deletion_of_a_volume_ends_its_listing(self):
+        self.create(["a"])
+        self.hold()
+        result = self.start(lambda: self.fails(1, "was deleted"))
+        remora.wait_for("a listing", lambda: self.pages.listings)
+        self.cluster[1].cli("volume", "delete", self.volume, "-y")
+        result.result()
 
     def test_an_ordinary_volume_has_nothing_to_list(self):
         self.volume = "plain"

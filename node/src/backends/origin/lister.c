@@ -11,6 +11,7 @@
 #include <stdio.h>
 
 #define KEYS_MAX     50000000 /* including those that are not selected: 50,000 requests, or about two hours */
+#define PATIENCE_MS  60000 /* with a request that fails or is throttled. Then the caller learns the cause. */
 #define SKIPS_LOGGED 100
 #define KEY_SHOWN    200
 
@@ -80,6 +81,7 @@ static void skip_unnamed(void *context, const char *key)
 static int list_prefix(struct session *session)
 {
     struct download_listing *pages = &session->pages;
+    session->client.s3.http.retry_ms = PATIENCE_MS;
     int rv = s3_client_new(session->downloader.loop, &session->client.s3, &pages->client, &pages->error);
     pages->skip = skip_unnamed;
     pages->bucket = &session->client.bucket;
@@ -107,6 +109,8 @@ static int list_repository(struct session *session)
     if (rv != 0)
         return rv;
     strcpy(session->lister->plan.revision, pinned.commit);
+    session->downloader.patience_ms =
+        DOWNLOAD_PATIENCE_MS; /* A large data set needs several quotas of requests. */
     return download_listing_hub(&session->pages, pinned.commit, add_hub_entry);
 }
 
@@ -130,7 +134,7 @@ static void *run_lister(void *context)
     struct node_origin_lister *lister = context;
     struct session session = {
         .lister = lister,
-        .downloader = {.patience_ms = DOWNLOAD_PATIENCE_MS, .may_wait = is_wanted, .context = lister},
+        .downloader = {.patience_ms = PATIENCE_MS, .may_wait = is_wanted, .context = lister},
         .pages = {.downloader = &session.downloader, .context = &session}};
     lister->code = open_session(&session, &lister->origin);
     if (lister->code == 0)

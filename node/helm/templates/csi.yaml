@@ -75,6 +75,12 @@ spec:
           env:
             - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
             {{- include "remora.environment" (list . $settings $csi.settings) | nindent 12 }}
+            {{- with .Values.bucket.region }}
+            - { name: AWS_REGION, value: {{ quote . }} }
+            {{- end }}
+            {{- with .Values.bucket.endpoint }}
+            - { name: AWS_ENDPOINT_URL_S3, value: {{ quote . }} }
+            {{- end }}
           ports: {{- include "remora.ports" . | nindent 12 }}
           readinessProbe:
             exec: { command: [remora, wait, --timeout, "3"] }

@@ -49,7 +49,7 @@ def parameters(socket: str, interval: timedelta | None, include: Sequence[str] =
 
 
 def await_listing(socket: str, name: str, is_new: bool) -> None:
-    """Deletes a new volume whose origin cannot be listed, because it would be chosen for all longer URLs."""
+    """Deletes a new volume whose origin cannot be listed, because it would block an attempt with other options."""
     try:
         call(socket, "volume.refresh", name=name, if_missing=True)
     except OSError as problem:

@@ -232,7 +232,8 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     options.read_only = options.read_only || of->flags & REPLICA_VIEW_READ_ONLY;
     options.version = of->version;
     options.shared = of->flags & REPLICA_VIEW_SHARED;
-    if (get_follow(call, &options) != 0 || get_shared(call, &options) != 0 ||
+    if ((gossip_origin_is(volume) && api_volume_origin_need_channel(call) != 0) ||
+        get_follow(call, &options) != 0 || get_shared(call, &options) != 0 ||
         (!options.read_only && api_need(call, volume == NULL ? "" : volume->name, NODE_RIGHT_WRITE) != 0) ||
         (!options.read_only && api_params_await_peers(call) != 0) || take_fd(call, true, &options.fd) != 0)
         return;
@@ -258,7 +259,8 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
                    API_BOOL("verify", &options.verifies)) != 0 ||
         get_commit(call, &options.manual) != 0 || get_owners(call, &options) != 0 ||
         get_read_timeout(call, &options) != 0 || get_follow(call, &options) != 0 ||
-        get_shared(call, &options) != 0 || get_container_options(call, &options) != 0)
+        get_shared(call, &options) != 0 || get_container_options(call, &options) != 0 ||
+        (gossip_origin_is(volume) && api_volume_origin_need_channel(call) != 0))
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST || gossip_origin_is(volume);
     if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||

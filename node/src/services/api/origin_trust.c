@@ -99,7 +99,7 @@ static void diagnose_suppliers(const struct api_call *call, const struct node_ro
         }
     }
     snprintf(advice, sizeof advice,
-             "if the credential's holder would not forge data, run `remora volume set %s --trust %s`; "
+             "if the credential's owner would not forge data, run `remora volume set %s --trust %s`; "
              "otherwise use `remora import`",
              volume->name, id);
     if (untrusted.n > 0)

@@ -5,6 +5,7 @@
 #include "replica/origin.h"
 #include "replica/origin_shown.h"
 
+#include <stdio.h>
 #include <string.h>
 
 bool api_volume_origin_is_operator(const struct api_call *call)
@@ -23,6 +24,15 @@ int api_volume_origin_need_operator(struct api_call *call)
             (unsigned)call->uid);
     return api_volume_origin_is_operator(call) ? 0
                                                : api_call_fail(call, REPLICA_E_DENIED, GOSSIP_ORIGIN_DENIED);
+}
+
+int api_volume_origin_need_channel(struct api_call *call)
+{
+    if (!node_get_config(api_node(call->api))->data_plain)
+        return 0;
+    return api_call_fail(call, REPLICA_E_REFUSED,
+                         "a volume with an origin needs authenticated transfers; start all nodes without "
+                         "--data-plain, or use `remora import`");
 }
 
 int api_volume_origin_read_change(struct api_call *call, struct gossip_control_request *request)
@@ -60,6 +70,18 @@ int api_volume_origin_refuse_copy(struct api_call *call, const struct replica_vi
         call, REPLICA_E_REFUSED,
         "volume %s only caches its origin, so it cannot be copied or cloned; use `remora import VOL %s`",
         volume->name, volume->origin.url);
+}
+
+bool api_volume_origin_overlaps(const struct gossip_volume *volume, const char *path,
+                                const struct gossip_volume *other)
+{
+    char url[GOSSIP_ORIGIN_URL_MAX + 1 + REPLICA_PATH_MAX + 1];
+    if (!gossip_origin_is(volume))
+        return false;
+    snprintf(url, sizeof url, "%s%s%s", volume->origin.url, path[0] != '\0' ? "/" : "", path);
+    if (volume->origin.kind == GOSSIP_ORIGIN_HUB) /* Revisions share their files. */
+        return strncmp(url, other->origin.url, strcspn(url, "@") + 1) == 0;
+    return gossip_bucket_address_overlaps(url, other->origin.url);
 }
 
 void api_volume_origin_pack(struct api_pack *out, const struct gossip_volume *volume)

@@ -11,12 +11,17 @@
 /* Whether both the caller and this node's credential may add or change an origin. */
 bool api_volume_origin_is_operator(const struct api_call *call);
 int api_volume_origin_need_operator(struct api_call *call);
+/* Refuses a node with --data-plain. */
+int api_volume_origin_need_channel(struct api_call *call);
 /* Reads the parameters of volume.set. If there are any, request->features is not 0 afterwards. */
 int api_volume_origin_read_change(struct api_call *call, struct gossip_control_request *request);
 /* Fails with READONLY if the volume, which may be NULL, has an origin. */
 int api_volume_origin_refuse_write(struct api_call *call, const struct gossip_volume *volume);
 /* Fails with REFUSED if the view shows such a volume. */
 int api_volume_origin_refuse_copy(struct api_call *call, const struct replica_view *source);
+/* Whether the origin of `other` may have objects at or below that path of the volume, which may be NULL. */
+bool api_volume_origin_overlaps(const struct gossip_volume *volume, const char *path,
+                                const struct gossip_volume *other);
 /* Adds the key "origin". volume may be NULL. */
 void api_volume_origin_pack(struct api_pack *out, const struct gossip_volume *volume);
 /* Adds the key "listing", for the state at apply_seq. replica may be NULL. */

@@ -179,7 +179,9 @@ static void list_unreachable(struct purging *purging, const struct gossip_volume
                  "it is deleted, but its objects stay in %s; undelete and purge it, or delete that prefix "
                  "unless another volume uses it",
                  volume->bucket.address);
-    list_unsearched(purging, volume->deleted ? reason : "most of its voters are offline");
+    list_unsearched(purging, volume->deleted            ? reason
+                             : gossip_origin_is(volume) ? "its origin may have the same object"
+                                                        : "most of its voters are offline");
 }
 
 /* A write to the purged path is meant to be erased. */
@@ -374,6 +376,15 @@ static void search_volume(struct api_call *call)
     }
 }
 
+/* Nothing is ever copied into a volume with an origin, and its files have no hashes that a search could compare. */
+static bool may_have_data(const struct purging *purging, const struct gossip_volume *volume)
+{
+    const struct gossip_volume *home =
+        gossip_control_volume(gossip_peer_control(api_peer(purging->call)), &purging->home);
+    return !gossip_origin_is(volume) || purging->includes_equal ||
+           api_volume_origin_overlaps(home, purging->path.text, volume);
+}
+
 static const struct gossip_volume *find_unsearched(const struct api_call *call)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
@@ -383,7 +394,8 @@ static const struct gossip_volume *find_unsearched(const struct api_call *call)
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
         if (!replica_id_equal(&volume->id, &purging->home) &&
             replica_id_compare(&volume->id, &purging->searched) > 0 &&
-            (next == NULL || replica_id_compare(&volume->id, &next->id) < 0))
+            (next == NULL || replica_id_compare(&volume->id, &next->id) < 0) &&
+            may_have_data(purging, volume))
             next = volume;
     }
     return next;
@@ -413,7 +425,8 @@ static void search_others(struct api_call *call)
                (volume = find_unsearched(call)) != NULL) {
             purging->searched = volume->id;
             enter_volume(call, volume);
-            if (volume->deleted || !gossip_peer_is_held_elsewhere(api_peer(call), &volume->id)) {
+            if (volume->deleted || gossip_origin_is(volume) ||
+                !gossip_peer_is_held_elsewhere(api_peer(call), &volume->id)) {
                 list_unreachable(purging, volume);
                 API_AWAIT(call, api_task_sleep(call, 0));
                 continue;

@@ -19,7 +19,8 @@ struct resolving {
     char name[GOSSIP_VOLUME_NAME_MAX + 2]; /* An overlong name is refused by its text. */
     struct gossip_peer_request request;
     struct s3_error error;
-    bool creates;
+    struct replica_id view;
+    bool creates, needs_volume;
 };
 
 static int read_word(struct api_call *call, const char *key, struct origin_word *ret_word)
@@ -83,7 +84,8 @@ static void create_volume(struct api_call *call)
     struct resolving *resolving = call->state;
     struct gossip_control_request *request = &resolving->request.control;
     API_TASK (call) {
-        if (api_volume_origin_need_operator(call) != 0 || api_volume_settings_read_new(call, request) != 0 ||
+        if (api_volume_origin_need_operator(call) != 0 || api_volume_origin_need_channel(call) != 0 ||
+            api_volume_settings_read_new(call, request) != 0 ||
             read_origin(call, &resolving->word, &request->settings.origin) != 0)
             return;
         API_AWAIT(call, api_job(call, locate_origin));
@@ -172,23 +174,15 @@ static void generate_name(struct resolving *resolving)
     snprintf(resolving->name, sizeof resolving->name, "%.2s-%.*s-%.8s", url, n, last, digits);
 }
 
-/* Answers the call if the caller may read a volume with the URL. Other volumes are skipped, as if they did not exist. */
-static bool reply_resolved(struct api_call *call, const struct origin_word *word, bool is_new)
+/* Volumes that the caller may not read are skipped, as if they did not exist. */
+static const struct gossip_volume *find_readable(const struct api_call *call, struct origin_word word)
 {
-    struct origin_word rest = *word;
     const struct gossip_volume *volume;
     const char *path;
-    while ((volume = gossip_origin_resolve(gossip_peer_control(api_peer(call)), rest.url, &path)) != NULL) {
-        if (api_may(call, volume->name, NODE_RIGHT_READ)) {
-            path = word->url + strlen(volume->origin.url);
-            api_pack_cstr(&call->result, "path", path + (path[0] == '/'));
-            api_pack_bool(&call->result, "created", is_new);
-            api_volume_reply(call, volume);
-            return true;
-        }
-        *strrchr(rest.url, '/') = '\0';
-    }
-    return false;
+    while ((volume = gossip_origin_resolve(gossip_peer_control(api_peer(call)), word.url, &path)) != NULL &&
+           !api_may(call, volume->name, NODE_RIGHT_READ))
+        word.url[strrchr(volume->origin.url, '/') - volume->origin.url] = '\0';
+    return volume;
 }
 
 /* If the key looks like a file, the advice names its directory. */
@@ -204,34 +198,72 @@ static void fail_unresolved(struct api_call *call, int code, const struct origin
                   word->url, is_file ? (int)(slash - word->url) : (int)word->origin_n, word->url);
 }
 
+static void reply_resolved(struct api_call *call, const struct resolving *resolving)
+{
+    const struct gossip_volume *volume = find_readable(call, resolving->word);
+    if (volume == NULL) {
+        fail_unresolved(call, resolving->creates ? REPLICA_E_DENIED : REPLICA_E_NOTFOUND, &resolving->word);
+        return;
+    }
+    const char *path = resolving->word.url + strlen(volume->origin.url);
+    api_pack_cstr(&call->result, "path", path + (path[0] == '/'));
+    api_pack_bool(&call->result, "created", strcmp(volume->name, resolving->name) == 0);
+    api_volume_reply(call, volume);
+}
+
+/* A volume that could never be listed, perhaps because its prefix is too large, must not capture longer URLs. */
+static void check_shorter_prefix(struct api_call *call)
+{
+    struct resolving *resolving = call->state;
+    const char *path;
+    const struct gossip_volume *volume =
+        gossip_origin_resolve(gossip_peer_control(api_peer(call)), resolving->word.url, &path);
+    API_TASK (call) {
+        resolving->needs_volume = volume == NULL;
+        if (volume == NULL || strlen(volume->origin.url) >= resolving->word.origin_n)
+            return;
+        const struct replica_view_options options = {
+            .volume = volume->id, .flags = REPLICA_VIEW_READ_ONLY, .is_lazy = true};
+        API_AWAIT(call, api_view_owner_open(call, options, GOSSIP_RELOAD_QUORUM, &resolving->view));
+        api_view_owner_drop(call, &resolving->view);
+        resolving->needs_volume = call->code == REPLICA_E_UNLISTED;
+    }
+}
+
+/* Any look-up brings this node's registry up to date. A scoped node is denied it, and waits for its next copy. */
+static void update_registry(struct api_call *call)
+{
+    const struct resolving *resolving = call->state;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_CONTROL, .control = {.kind = GOSSIP_CONTROL_LOOKUP, .name = resolving->name}};
+    API_TASK (call) {
+        API_AWAIT(call, api_request_await(call, &request));
+        if (call->code == REPLICA_E_DENIED)
+            API_AWAIT(call, api_task_sleep(call, REGISTRY_COPY_MS));
+        else if (call->code != 0 && call->code != REPLICA_E_NOTFOUND)
+            api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                          "the URL could not be looked up, because the control log did not answer in time");
+    }
+}
+
 void api_volume_resolve(struct api_call *call)
 {
     struct resolving *resolving = api_call_state(call, sizeof *resolving, free);
-    struct gossip_peer_request look_up = {.kind = GOSSIP_PEER_CONTROL, .control.kind = GOSSIP_CONTROL_LOOKUP};
     API_TASK (call) {
         if (read_word(call, "url", &resolving->word) != 0 ||
             API_PARAMS(call, API_BOOL("create", &resolving->creates)) != 0 ||
-            api_params_await_cluster(call) != 0 || reply_resolved(call, &resolving->word, false))
+            api_params_await_cluster(call) != 0)
             return;
         generate_name(resolving);
-        look_up.control.name = resolving->name;
-        /* Any look-up brings this node's registry up to date. A scoped node is denied it, and waits for its next copy. */
-        API_AWAIT(call, api_request_await(call, &look_up));
-        if (call->code == REPLICA_E_DENIED)
-            API_AWAIT(call, api_task_sleep(call, REGISTRY_COPY_MS));
-        if (reply_resolved(call, &resolving->word, false))
-            return;
-        if (call->code != 0 && call->code != REPLICA_E_NOTFOUND) {
-            api_call_fail(call, REPLICA_E_UNAVAILABLE,
-                          "the URL could not be looked up, because the control log did not answer in time");
-        } else if (!resolving->creates || !api_volume_origin_is_operator(call)) {
-            fail_unresolved(call, resolving->creates ? REPLICA_E_DENIED : REPLICA_E_NOTFOUND,
-                            &resolving->word);
-        } else {
+        if (find_readable(call, resolving->word) == NULL)
+            API_AWAIT(call, api_task_call(call, update_registry));
+        if (resolving->creates && api_volume_origin_is_operator(call))
+            API_AWAIT(call, api_task_call(call, check_shorter_prefix));
+        if (resolving->needs_volume)
             API_AWAIT(call, api_task_call(call, create_volume));
-            if (!reply_resolved(call, &resolving->word, call->code == 0))
-                api_call_fail_answer(call, NULL, call->code != 0 ? call->code : REPLICA_E_DELETED,
-                                     call->answer, call->code != 0 ? call->answer_n : 0);
-        }
+        if (resolving->needs_volume && call->code != 0 && call->code != REPLICA_E_EXISTS)
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+        else
+            reply_resolved(call, resolving);
     }
 }

@@ -15,6 +15,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "fs/mountd/kernel.h"
+#include "gossip/origin.h"
 #include "platform/config/config.h"
 #include "platform/config/version_word.h"
 #include "platform/process/descriptors.h"
@@ -146,12 +147,16 @@ static void tell_missing_sub(struct node_mount *mount)
 {
     struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     char word[VERSION_WORD_MAX + 1];
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(node_get_peer(mount->node)), &mount->options.volume);
     mount->message[0] = '\0';
     if (view != NULL && replica_view_lookup_sub(view) == REPLICA_E_NOTFOUND)
         snprintf(mount->message, sizeof mount->message, "%s: volume %s has no \"%.*s\"%s", mount->path,
                  version_word_format(mount->volume_name, &mount->options.version, word),
                  (int)mount->options.sub.size, mount->options.sub.text,
-                 mount->options.version.kind == REPLICA_VIEW_LATEST
+                 gossip_origin_is(volume)
+                     ? ", so the mount is empty; if the origin has it by now, run `remora refresh`"
+                 : mount->options.version.kind == REPLICA_VIEW_LATEST
                      ? " yet, so the mount is empty until a file is written there"
                      : ", so the mount is empty; check the path with `remora ls`");
 }

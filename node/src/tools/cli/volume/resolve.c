@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A volume whose prefix is too large would otherwise be chosen for all longer URLs. */
+/* The failed volume would block a second attempt with other options. */
 int cli_resolve_list(struct cli *cli, const char *volume, bool is_new)
 {
     const int code = cli_refresh_ensure(cli, volume);
@@ -25,6 +25,7 @@ int cli_resolve_list(struct cli *cli, const char *volume, bool is_new)
 
 static int resolve_url(struct cli *cli, const char *url, bool creates, struct cli_value **answer)
 {
+    creates = creates && !cli_flag(cli, "local");
     int code = cli_settings_require_feature(cli, "origins", "s3:// and hf:// URLs");
     if (code == 0)
         code = cli_call_method(cli, "volume.resolve",
@@ -32,7 +33,7 @@ static int resolve_url(struct cli *cli, const char *url, bool creates, struct cl
     const char *volume = cli_value_text(*answer, "name");
     if (code == 0 && cli_value_count(cli_value_get(*answer, "origin"), "include") > 0)
         cli_say(cli, "volume %s has only the files that match its --include patterns", volume);
-    if (code == 0 && creates && !cli_flag(cli, "local"))
+    if (code == 0 && creates)
         code = cli_resolve_list(cli, volume, cli_value_bool(*answer, "created"));
     return code;
 }

@@ -66,15 +66,16 @@ class Failure(AssertionError):
 
 
 class Machine:
-    def __init__(self, *flags, voters=1, is_confined=True):
+    def __init__(self, *flags, voters=1, is_confined=True, make_cluster=Cluster):
         """flags: of the driver. is_confined: the helper mounts only at the targets of pods."""
         self.flags, self.voters, self.is_confined = flags, voters, is_confined
+        self.make_cluster = make_cluster
         self.numbers = itertools.count()
         self.driver = None
 
     def __enter__(self):
         with contextlib.ExitStack() as stack:
-            self.cluster = stack.enter_context(Cluster(self.voters))
+            self.cluster = stack.enter_context(self.make_cluster(self.voters))
             self.voter, self.directory = self.cluster[1], self.cluster.directory
             self.pods, self.socket = f"{self.directory}/pods", f"{self.directory}/csi.sock"
             os.mkdir(self.pods, 0o750)  # The node cannot enter the kubelet's directory.
@@ -85,6 +86,7 @@ class Machine:
             self.metrics = free_ports(1)[0]
             self.node = self.cluster.add("cache", "--mountd", self.helper.socket, "--keep-mounts", "--metrics", f"127.0.0.1:{self.metrics}",
                                          "--background-commit", "3600", "--shutdown-timeout", "0")
+            self.node.environment = dict(self.voter.environment)
             self.node.program = install_programs(self.directory)
             self.start_node()
             self.start_driver()

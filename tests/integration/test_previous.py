@@ -9,6 +9,7 @@ import unittest
 
 import bucket_cluster
 import buckets
+import origins
 import remora
 from shared_mounts import at_once, errno_of, read, write
 from test_conditional import increment, needs_fuse
@@ -150,6 +151,25 @@ class Previous(unittest.TestCase):
                     holder.write(step.encode())
                 expected += step.encode()
                 self.assertEqual(read(f"{theirs}/log"), expected)
+
+    def test_origins_need_upgraded_voters_and_exclude_older_caches(self):
+        cluster = self.begin(origins.OriginCluster(3))
+        cluster.put({"v/f": b"in place"})
+        create = "volume", "create", "v", "--origin", "s3://bucket/v"
+        for words in create, ("ls", "s3://bucket/v"):
+            self.assertIn(b"upgrade it first", self.old.cli(*words, check=2).stderr)
+        for voter in cluster.nodes[:3]:
+            self.assertRegex(self.new.cli(*create, check=2).stderr, rb"\bn[123]\b.*upgrade")
+            restart(voter, remora.REMORA)
+            voter.cli("wait", "--redundant")
+        self.assertEqual(cluster.proxy.requests, [])
+        remora.wait_for("the upgrades are not known", lambda: self.new.cli(*create))
+        assert_files([self.new], "v", {"/f": b"in place"})
+        self.assertEqual(self.old.cli("cat", "v", "/f", check=7).stdout, b"")
+        remora.wait_for("doctor does not name the cache",
+                        lambda: b"1 node is too old to read volumes with an origin: old" in cluster[1].cli("doctor", check=None).stdout)
+        restart(self.old, remora.REMORA)
+        remora.wait_for("the upgraded cache cannot read", lambda: self.old.cli("cat", "s3://bucket/v/f").stdout == b"in place")
 
     def test_the_commands_of_each_release_work_with_the_node_of_the_other(self):
         for client, server in (PREVIOUS, remora.REMORA), (remora.REMORA, PREVIOUS):

@@ -5,7 +5,7 @@ import unittest
 import buckets
 import guides
 import remora
-from test_guides import OneNode, create, mounts, tree, write_tree
+from test_guides import OneNode, mounts, tree, write_tree
 
 
 class Recipes(OneNode):
@@ -46,14 +46,18 @@ class Recipes(OneNode):
         self.assertEqual(describe(mount), describe(export))
 
     @mounts
-    def test_objects_are_imported_and_results_exported(self):
+    def test_objects_are_read_in_place_and_results_exported(self):
         server = self.enterContext(buckets.Minio())
+        self.node = self.start_node(server)
         variables = [f"export {name}='{value}'" for name, value in server.environment().items() if name.startswith("AWS_")]
-        create(self.node, "source", {"train/shard": "b\na\n"})
-        self.stand_in("python", f"cd {self.home}/data; mkdir partial; sort train/shard >partial/shard; mv partial prepared")
-        commands = guides.commands(self.page, "Moving from Mountpoint for Amazon S3", {"acme-data": "bucket", "/mnt/data": f"{self.home}/data"})
-        self.shell(*variables, "remora export source s3://bucket/", *commands, "remora import source s3://bucket/prepared /result")
-        self.assertEqual(tree(self.node, "source")["result/shard"], "a\nb\n")
+        server.s3.put_object(Bucket="bucket", Key="train/shard", Body=b"b\na\n")
+        self.stand_in("python", f"cd {self.home}/results; mkdir partial; sort ../train/shard >partial/shard; mv partial prepared")
+        heading = "Moving from Mountpoint for Amazon S3"
+        self.shell(*variables, *guides.commands(self.page, heading, {"acme-data": "bucket", "/mnt": str(self.home)}))
+        self.assertEqual(server.s3.get_object(Bucket="bucket", Key="prepared/shard")["Body"].read(), b"a\nb\n")
+        server.s3.put_object(Bucket="bucket", Key="train/shard", Body=b"c")
+        self.shell(guides.inline(self.page, heading, "remora refresh", {"acme-data": "bucket"}))
+        self.assertEqual(self.shell("remora cat s3://bucket/train/shard"), "c")
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@
  * The marker is read before the first key, and each commit requires that no other voter has changed it. So an older listing
  * never replaces a newer one, and two listings never mix. */
 #include "backends/origin/lister.h"
+#include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "services/api/api_internal.h"
 #include "services/api/origin_refresh.h"
@@ -22,6 +23,7 @@ struct listing {
     struct replica_origin_listing marker;
     struct replica_id commit; /* the last one */
     uint64_t commits;
+    uint64_t purges_n; /* before the origin was listed */
 };
 
 static void free_listing(void *state)
@@ -72,6 +74,7 @@ static void commit_parts(struct api_call *call)
     API_TASK (call) {
         do {
             API_AWAIT(call, api_tree_read(call, build_part));
+            listing->tree.ops.purges_n = listing->purges_n;
             if (call->code == 0)
                 API_AWAIT(call, api_task_call(call, api_tree_commit));
             listing->commits += call->code == 0;
@@ -99,6 +102,7 @@ static void list_and_commit(struct api_call *call)
             gossip_refresh_suffices(&listing->marker, listing->run->since_ms))
             return;
         listing->tree.target = call->view_id;
+        listing->purges_n = gossip_purge_count_in_view(api_peer(call), api_call_view(call));
         node_origin_lister_start(&listing->lister, &volume->id, &volume->origin);
         while (!listing->lister.is_done) {
             API_AWAIT(call, api_task_sleep(call, API_ORIGIN_POLL_MS));

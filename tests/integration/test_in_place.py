@@ -241,6 +241,7 @@ class Fleet(unittest.TestCase):
                 self.cache.resume()
 
     @mounts
+    @remora.full("two nodes are killed and rejoin")
     def test_mounts_listings_and_data_survive_restarts(self):
         files = self.create("restart", 2, 2 * MIB + 1)
         with mounted(self.cache, "s3://bucket/restart", name="restart") as top:

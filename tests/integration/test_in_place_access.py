@@ -61,7 +61,7 @@ class Access(unittest.TestCase):
     def check_confinement(self, cli):
         def attempt(url):
             cli("volume", "create", "mine", "--origin", url, check=7)
-            self.assertIn(b"volume create NAME --origin", cli("run", "-v", f"{url}:{self.top}", "true", check=7).stderr)
+            self.assertIn(b"volume create NAME --origin", cli("mount", url, self.top, check=7).stderr)
 
         at_once(attempt, FORBIDDEN)
         cli("cat", "s3://bucket/open/../secret/f", check=2)

@@ -14,7 +14,8 @@ import tempfile
 import time
 
 import cold_start_loader
-from cold_start_systems import SYSTEMS, System
+from cold_start_systems import SYSTEMS, Remora, System
+from remora import Largest
 from fanout_links import PAYLOAD, Host, make_switch, private_directory
 from fanout_predict import FIGURES, ROUND_TRIP_MS, SIMULATOR, TOLERANCE
 from warm_memory import WarmMemory
@@ -86,7 +87,7 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
     size = sum(entry.stat().st_size for entry in os.scandir(model))
     link_s = size * 8 / (options.rate * 1e6)
     with contextlib.ExitStack() as stack:
-        system = SYSTEMS[name](stack, hosts, model)
+        system = SYSTEMS[name](stack, hosts, model, options.disk_rate, options.memory)
         loaders = [Loader(stack, options.python, mode, i + 1, model) for i in range(options.readers)]
         note = f"; from a local directory {load_locally_s(loaders, model):.1f} s" if options.model else ""
         for host in hosts[1:] if options.fast_bucket else hosts:
@@ -94,10 +95,16 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
             stack.callback(host.shape, 0)
         stack.enter_context(contextlib.closing(WarmMemory(options.readers * size, tempfile.gettempdir())))
         before = hosts[0].sent()
-        seconds, memory = race(system, loaders, mode, options.rates)
+        if options.commits and isinstance(system, Remora):
+            idle_s = max(system.time_commit() for _ in range(3))
+            with Largest(system.time_commit, 0.5) as slowest:
+                seconds, memory = race(system, loaders, mode, options.rates)
+            note += f"; the slowest commit took {slowest.value:.2f} s, and {idle_s:.2f} s before"
+        else:
+            seconds, memory = race(system, loaders, mode, options.rates)
         sent = (hosts[0].sent() - before) / size
     ratio = 1.0
-    if name == "remora" and not (options.model or options.fast_bucket or options.no_prediction):
+    if name == "remora" and not (options.model or options.fast_bucket or options.disk_rate or options.commits or options.no_prediction):
         ratio = predict_s(options, mode) / max(seconds)
         note = f"; simulated {ratio:.2f} of that time"
     print(f"{name:9} {mode:10} last {max(seconds):.1f} s = {max(seconds) / link_s:.2f} T, median {statistics.median(seconds) / link_s:.2f} T; "
@@ -113,6 +120,9 @@ def main() -> int:
     parser.add_argument("--shards", type=int, default=8)
     parser.add_argument("--shard-size", type=int, default=64, metavar="MIB")
     parser.add_argument("--fast-bucket", action="store_true", help="do not limit the bucket's link")
+    parser.add_argument("--disk-rate", type=float, default=0, metavar="MB/S", help="put each reader's cache on ext4, on a disk that writes at this rate")
+    parser.add_argument("--memory", type=int, default=0, metavar="MIB", help="limit each reader's daemons to this much, with their page cache")
+    parser.add_argument("--commits", action="store_true", help="time small commits on the first reader's node meanwhile")
     parser.add_argument("--no-prediction", action="store_true", help="do not compare with the simulator")
     parser.add_argument("--systems", nargs="+", choices=systems, default=[name for name in systems if name not in ("in-place", "rclone")])
     parser.add_argument("--modes", nargs="+", choices=list(MODES), default=list(MODES), help="how the generated shards are read")

@@ -12,6 +12,8 @@ import buckets
 import remora
 from fanout_links import Host
 from in_place import RCLONE_STREAMS, rclone_command
+from slow_disk import SlowDisk
+from test_cache import MemoryGroup
 
 
 class HostedMinio(buckets.Minio):
@@ -29,13 +31,26 @@ class System:
     """The first host has the bucket, the second the metadata, and the third writes the model. The others read it."""
     programs: list[str] = []
 
-    def __init__(self, stack: contextlib.ExitStack, hosts: list[Host], model: str) -> None:
+    def __init__(self, stack: contextlib.ExitStack, hosts: list[Host], model: str, disk_rate: float = 0, memory_mib: int = 0) -> None:
         self.stack, self.model = stack, model
         self.directory = stack.enter_context(remora.scratch())
         self.server = stack.enter_context(HostedMinio(hosts[0]))
         self.control, self.writer, *self.readers = hosts[1:]
         self.environment = self.server.environment(HOME=self.directory, AWS_EC2_METADATA_DISABLED="true")
+        for host in self.readers:
+            self.confine(host, disk_rate, memory_mib)
         self.start()
+
+    def confine(self, host: Host, disk_rate: float, memory_mib: int) -> None:
+        """Gives a reader's daemons a slow disk and a memory limit. 0 stands for neither."""
+        if disk_rate:
+            mib = sum(entry.stat().st_size for entry in os.scandir(self.model)) >> 20
+            self.stack.enter_context(SlowDisk(self.directory, host.name, 2 * mib + 32768, disk_rate))
+        if memory_mib:
+            group = self.stack.enter_context(contextlib.closing(MemoryGroup(memory_mib << 20)))
+            assert group.path, "no memory cgroup can be made"
+            self.stack.callback(setattr, host, "prefix", host.prefix)
+            host.prefix = [*group.prefix, *host.prefix]
 
     @classmethod
     def is_installed(cls) -> bool:
@@ -90,6 +105,15 @@ class Remora(System):
     def prepare(self, host: Host, warms: bool) -> None:
         if warms:
             self.run(self.nodes[host].program, "--socket", self.nodes[host].socket, "warm", "v", "/model", "--wait")
+
+    def time_commit(self) -> float:
+        """The seconds of a small commit on the first reader's node."""
+        with self.nodes[self.readers[0]].api() as api:
+            view = api.view("v", label="commits")
+            api.write(view, "note", os.urandom(16))
+            began = time.monotonic()
+            api.commit(view)
+            return time.monotonic() - began
 
 
 class InPlace(Remora):

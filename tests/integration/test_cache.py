@@ -28,7 +28,7 @@ class MemoryGroup:
         with open("/proc/self/cgroup") as groups:
             own = {controllers: path for _, controllers, path in (line.rstrip("\n").split(":", 2) for line in groups)}
         for root, controllers, file in (("/sys/fs/cgroup/memory", "memory", "memory.limit_in_bytes"), ("/sys/fs/cgroup", "", "memory.max")):
-            path = f"{root}{own.get(controllers, '')}/remora-test-{os.getpid()}"
+            path = f"{root}{own.get(controllers, '')}/remora-test-{os.urandom(6).hex()}"
             try:
                 os.mkdir(path)
             except OSError:

@@ -64,7 +64,8 @@ enum gossip_peer_event_kind {
     /* content: the shell found its bytes damaged, and let go of them. Said again now and then until it is
      * whole */
     GOSSIP_PEER_EVENT_DAMAGED,
-    GOSSIP_PEER_EVENT_LEAVE, /* the process ends in order: the others are told; seats stay */
+    GOSSIP_PEER_EVENT_WRITTEN, /* content, code: from replica_contents_behind_work */
+    GOSSIP_PEER_EVENT_LEAVE,   /* the process ends in order: the others are told; seats stay */
     /* code: a write or sync failed. From now on this peer neither votes nor writes: it is a member, gives
      * contents away, and takes requests to read what is here (VIEW_OPEN with mode LOCAL, closing such a view,
      * FETCH); others are answered with code. Commits, reloads, openings and control requests under way are

@@ -129,6 +129,7 @@ enum gossip_swarm_event_kind {
     GOSSIP_SWARM_EVENT_UPLOADED, /* the shell handed an upload to the transport, or dropped it */
     GOSSIP_SWARM_EVENT_MEMBER_DEAD,
     GOSSIP_SWARM_EVENT_DAMAGED, /* The store has dropped damaged data of `content`. The event may be repeated. */
+    GOSSIP_SWARM_EVENT_WRITTEN, /* content, code: as of struct replica_written */
 };
 struct gossip_swarm_event {
     enum gossip_swarm_event_kind kind;

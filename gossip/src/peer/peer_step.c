@@ -504,6 +504,8 @@ static int route(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_EVENT_CAPACITY:
         retention_evict_within(&peer->retention, event->size);
         return to_member(peer, GOSSIP_MEMBER_EVENT_CAPACITY, event, update);
+    case GOSSIP_PEER_EVENT_WRITTEN:
+        return to_swarm(peer, GOSSIP_SWARM_EVENT_WRITTEN, event, NULL, update);
     case GOSSIP_PEER_EVENT_DAMAGED:
         return damaged(peer, event, update);
     case GOSSIP_PEER_EVENT_LEAVE:
@@ -600,6 +602,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
 
 int gossip_peer_step_applied(struct gossip_peer *peer, struct gossip_update *update)
 {
+    retention_usage_trim_buffer(&peer->retention);
     const int rv = retention_orders_run(&peer->retention, update);
     return rv == 0 && update->failed ? REPLICA_E_NOMEM : rv;
 }

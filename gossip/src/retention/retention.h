@@ -263,6 +263,8 @@ void retention_usage_warm(struct gossip_retention *retention, const struct repli
 /* The content is kept like reused data if the next difference will need it as a base, and otherwise evicted first. */
 void retention_usage_rank_base(struct gossip_retention *retention, const struct replica_content_id *content,
                                bool is_needed);
+/* Drops the consumed chunks for which the write-behind buffer has no memory. */
+void retention_usage_trim_buffer(struct gossip_retention *retention);
 /* Chunks of the range were evicted or removed. */
 void retention_usage_forget(struct gossip_retention *retention, const struct replica_content_id *content,
                             struct replica_range range);

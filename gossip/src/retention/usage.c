@@ -10,8 +10,10 @@
 #include "retention/retention.h"
 
 #include "gossip/group.h"
+#include "replica/contents_buffer.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
 
 #include <assert.h>
 
@@ -128,6 +130,15 @@ static bool is_foreign(const struct gossip_retention *retention, const struct ca
     return gossip_group_is_foreign(retention->member, &segment->content, segment->first);
 }
 
+/* Buffered chunks have reserved their space, and eviction frees that too. */
+static uint64_t occupied_bytes(const struct gossip_retention *retention,
+                               const struct replica_content_id *content, struct replica_range range)
+{
+    const uint64_t buffered = replica_contents_buffer_bytes(retention->contents, content, range);
+    return replica_min(buffered + replica_contents_stored(retention->contents, content, range),
+                       bytes_of(content, range.first, end_of(content, range)));
+}
+
 /* Visits the segments that have stored data and overlap the read, and returns their bytes. visit may be NULL. A span
  * that is stored entirely or not at all takes one query, and other spans are halved. */
 static uint64_t visit_stored(struct gossip_retention *retention, const struct gossip_cache_read *read,
@@ -141,8 +152,8 @@ static uint64_t visit_stored(struct gossip_retention *retention, const struct go
     uint64_t total = 0;
     while (first < end) {
         const uint32_t stop = span < end - first ? first + span : end;
-        const uint64_t stored = replica_contents_stored(retention->contents, content,
-                                                        (struct replica_range){first, stop - first});
+        const uint64_t stored =
+            occupied_bytes(retention, content, (struct replica_range){first, stop - first});
         if (stored > 0 && stored < bytes_of(content, first, stop) && stop - first > chunks) {
             span = (stop - first) / chunks / 2 * chunks;
             continue;
@@ -304,12 +315,21 @@ void retention_usage_forget(struct gossip_retention *retention, const struct rep
         struct cache_entry *entry = cache_table_find(&cache->table, &segment);
         const struct replica_range all = {segment.first, cache_segment_chunks(cache)};
         if (entry != NULL) {
-            cache_table_set_bytes(&cache->table, entry,
-                                  (uint32_t)replica_contents_stored(retention->contents, content, all));
+            cache_table_set_bytes(&cache->table, entry, (uint32_t)occupied_bytes(retention, content, all));
             if (entry->segment.bytes == 0)
                 cache_remove(cache, entry);
         }
         at = all.first + all.count;
+    }
+}
+
+void retention_usage_trim_buffer(struct gossip_retention *retention)
+{
+    const struct replica_buffer_ops *ops = retention->contents->ops->buffer;
+    struct replica_chunk_name chunk;
+    while (ops != NULL && ops->drop(retention->contents, &chunk)) {
+        retention_usage_forget(retention, &chunk.content, (struct replica_range){chunk.index, 1});
+        gossip_swarm_note_evicted(retention->swarm, &chunk.content, (struct replica_range){chunk.index, 1});
     }
 }
 

@@ -5,6 +5,7 @@
 #include "transfer/swarm_series.h"
 
 #include "replica/error.h"
+#include "transfer/swarm_buffer.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -94,6 +95,9 @@ static int dispatch(struct gossip_swarm *swarm, const struct gossip_swarm_event 
         return 0;
     case GOSSIP_SWARM_EVENT_UPLOADED:
         swarm_serve_uploaded(swarm, event, update);
+        return 0;
+    case GOSSIP_SWARM_EVENT_WRITTEN:
+        swarm_buffer_on_written(swarm, event);
         return 0;
     case GOSSIP_SWARM_EVENT_DAMAGED:
         swarm_arrival_note_damage(swarm, &event->content, update);

@@ -684,6 +684,9 @@ void swarm_holder_look_later(struct gossip_swarm *swarm, struct swarm_fetch *fet
 void swarm_fetch_awake(struct gossip_swarm *swarm, struct swarm_fetch *fetch); /* no longer searching */
 
 /* swarm_space.c: space for what is fetched */
+/* Whether a caller that is not prefetching wants the whole content, or a range with that chunk. */
+bool swarm_space_is_demanded_whole(const struct swarm_fetch *fetch);
+bool swarm_space_is_demanded(const struct swarm_fetch *fetch, uint32_t chunk);
 /* Begins the content in the store, and reserves the space of a small one. Errors: NOSPACE, BUSY, those of the store. */
 int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* No node has the content: its reservation ends until the next search. */

@@ -5,6 +5,7 @@
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "transfer/swarm_buffer.h"
 #include "transfer/swarm_origin.h"
 
 #include <assert.h>
@@ -161,7 +162,9 @@ static void answer_filled(const struct swarm_waiter *waiter, struct gossip_updat
 bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                     struct gossip_update *update)
 {
-    if (replica_contents_transfer_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED)
+    if (replica_contents_transfer_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED &&
+        !(REPLICA_MUTANT(BUFFERED_IS_STORED) && fetch->large != NULL &&
+          swarm_buffer_is_draining(swarm, fetch)))
         return false;
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         answer_filled(waiter, update);
@@ -215,6 +218,9 @@ void swarm_arrival_answer_ranges(struct gossip_swarm *swarm, struct swarm_fetch 
             waiter->cursor++;
         if (waiter->cursor == waiter->end) {
             fetch->large->reads_until_ms = swarm->now_ms + SWARM_READER_MS; /* he reads on only now */
+            if (!waiter->is_prefetch) /* WAS_READ reports only the chunks that are read to their end. */
+                replica_contents_buffer_consume(swarm->contents, &fetch->content,
+                                                (struct replica_range){waiter->end - 1, 1});
             gossip_update_answer(update, waiter->token, 0, NULL, false);
             swarm_fetch_waiter_free(swarm, waiter);
         }
@@ -299,7 +305,8 @@ void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
             take_chunks(swarm, fetch, run, update);
         raise_page_low(fetch);
         swarm_arrival_answer_ranges(swarm, fetch, update);
-        if (large->present < large->chunks || large->page_low < large->pages) {
+        if (large->present < large->chunks || large->page_low < large->pages ||
+            (swarm_buffer_is_draining(swarm, fetch) && !REPLICA_MUTANT(BUFFERED_IS_STORED))) {
             if (!swarm_fetch_destroy_unwanted(swarm, fetch, update)) {
                 swarm_holder_ready_all(swarm, fetch);
                 swarm_holder_look_later(swarm,

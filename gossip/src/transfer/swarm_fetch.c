@@ -3,7 +3,9 @@
 
 #include "gossip/answer.h"
 #include "replica/error.h"
+#include "replica/number.h"
 #include "replica/span.h"
+#include "transfer/swarm_buffer.h"
 #include "transfer/swarm_origin.h"
 #include "transfer/swarm_recent.h"
 
@@ -246,6 +248,8 @@ static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         const uint32_t rest = fetch->large->chunks - event->first,
                        n = event->count < rest ? event->count : rest;
         swarm_reader_follow(swarm, fetch, event->first + n - 1, false);
+        replica_contents_buffer_consume(swarm->contents, &fetch->content,
+                                        (struct replica_range){event->first, n});
     }
     gossip_update_answer(update, event->token, 0, NULL, false);
 }
@@ -506,10 +510,15 @@ void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *
             return;
         if (swarm_import_expire(swarm, waiter->fetch, update))
             continue;
-        gossip_answer_progress(update, waiter->token,
-                               (struct gossip_progress){.bytes = swarm_fetch_bytes(waiter->fetch),
-                                                        .total = waiter->fetch->content.length,
-                                                        .received_bytes = waiter->received_bytes});
+        const uint64_t buffered =
+            waiter->range
+                ? 0
+                : replica_contents_buffer_bytes(swarm->contents, &waiter->fetch->content, REPLICA_RANGE_ALL);
+        gossip_answer_progress(
+            update, waiter->token,
+            (struct gossip_progress){.bytes = replica_excess(swarm_fetch_bytes(waiter->fetch), buffered),
+                                     .total = waiter->fetch->content.length,
+                                     .received_bytes = waiter->received_bytes});
         waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
         replica_list_remove(&swarm->progress, &waiter->in_progress);
         replica_list_append(&swarm->progress, &waiter->in_progress);

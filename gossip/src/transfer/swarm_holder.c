@@ -4,6 +4,7 @@
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
+#include "transfer/swarm_buffer.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -646,6 +647,10 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
     swarm_route_cancel_stale(swarm, fetch);
     if (!asked && is_queued(fetch) && !swarm_import_is_active(fetch))
         return;
+    if (swarm_buffer_check(swarm, fetch)) {
+        swarm_holder_look_later(swarm, fetch);
+        return;
+    }
     if (swarm_reader_is_ahead(swarm, fetch)) {
         if (swarm_reader_ahead_to(swarm, fetch) >= large->read_at + SWARM_AHEAD_FACTOR)
             large->slow_until_ms = swarm->now_ms + SWARM_READER_MS;

@@ -7,6 +7,7 @@
  * A reader is *sparse* if it has skipped most of what lies before it, or began with the end of the file, where columnar
  * formats and archives have their index. Its window is only a part of the range that it has just read. */
 #include "replica/number.h"
+#include "transfer/swarm_buffer.h"
 #include "transfer/swarm_import.h"
 
 /* A jump back counts if it follows a read of this many chunks and goes back further than that. */
@@ -125,6 +126,7 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);
     n = (uint32_t)replica_max(n, count_for_bucket(swarm, fetch));
+    n = swarm_buffer_window(swarm, n);
     return n < large->chunks - large->read_at ? large->read_at + n : large->chunks;
 }
 

@@ -88,8 +88,9 @@ static bool has_read_up_to(const struct gossip_swarm *swarm, const struct swarm_
 {
     for (size_t i = series->current; i < at; i++) {
         const struct replica_content_id *content = &series->files[i].sibling.content;
+        const struct replica_contents_part part = replica_contents_part(swarm->contents, content);
         if (replica_contents_state(swarm->contents, content) < REPLICA_CONTENTS_FILLED &&
-            replica_contents_part(swarm->contents, content).present <= content->length / 2)
+            part.present + part.buffered <= content->length / 2)
             return false;
     }
     return series->current < at;

@@ -6,6 +6,7 @@
 #include "transfer/swarm_import.h"
 
 #include "replica/error.h"
+#include "transfer/swarm_buffer.h"
 
 /* A sequential reader's prefetch window takes at most this part of the cache, because several files are read at once. */
 #define WINDOW_SHARE 32
@@ -56,8 +57,7 @@ static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, 
                : swarm->directory.make_space(swarm->directory.context, lacking, is_prefetch, swarm->update);
 }
 
-/* Whether somebody who is not prefetching wants the whole content. */
-static bool is_demanded_whole(const struct swarm_fetch *fetch)
+bool swarm_space_is_demanded_whole(const struct swarm_fetch *fetch)
 {
     REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (!waiter->range && !waiter->is_prefetch)
@@ -65,7 +65,7 @@ static bool is_demanded_whole(const struct swarm_fetch *fetch)
     return fetch->wants > 0;
 }
 
-static bool is_demanded(const struct swarm_fetch *fetch, uint32_t chunk)
+bool swarm_space_is_demanded(const struct swarm_fetch *fetch, uint32_t chunk)
 {
     REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range && !waiter->is_prefetch && chunk >= waiter->cursor && chunk < waiter->end)
@@ -78,7 +78,7 @@ int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
     const int rv = replica_contents_begin(swarm->contents, &fetch->content);
     if (rv != 0 || fetch->large != NULL)
         return rv;
-    return reserve(swarm, fetch, REPLICA_CONTENTS_ALL, !is_demanded_whole(fetch), true);
+    return reserve(swarm, fetch, REPLICA_CONTENTS_ALL, !swarm_space_is_demanded_whole(fetch), true);
 }
 
 /* A voter that was offline may want data that the others have freed. Its reservations would keep out the current data. */
@@ -115,7 +115,7 @@ static void note_refusal(struct swarm_fetch *fetch, bool is_range, bool is_prefe
 /* While ids are on their way, the store's estimate may be far too high, so nothing is evicted for it. */
 static int admit_whole(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
-    const bool is_prefetch = !is_demanded_whole(fetch);
+    const bool is_prefetch = !swarm_space_is_demanded_whole(fetch);
     const bool knows = swarm_bit_count(fetch->large->pages_asked, fetch->large->pages) == 0;
     const int rv = reserve(swarm, fetch, REPLICA_CONTENTS_ALL, is_prefetch, knows);
     if (rv == 0 || knows)
@@ -126,7 +126,7 @@ static int admit_whole(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 /* The space of chunks in flight can be evicted once they were read, so a refusal counts only if there are none. */
 static int admit_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
-    const bool is_prefetch = !is_demanded(fetch, run->index);
+    const bool is_prefetch = !swarm_space_is_demanded(fetch, run->index);
     const uint64_t in_flight = bytes_in_flight(fetch) + swarm_import_bytes_in_flight(swarm, fetch);
     int rv = reserve(swarm, fetch, in_flight + (run->following + 1) * REPLICA_CHUNK_SIZE, is_prefetch, true);
     if (rv != 0 && rv != REPLICA_E_AGAIN && run->following > 0 && !is_prefetch) {
@@ -141,11 +141,14 @@ static int admit_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, stru
 bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
     int rv = REPLICA_E_BUSY;
-    if (!swarm_fetch_is_wanted_whole(fetch)) {
+    if (!swarm_buffer_admits(swarm, fetch, run)) {
+        rv = REPLICA_E_AGAIN;
+    } else if (!swarm_fetch_is_wanted_whole(fetch)) {
         rv = admit_run(swarm, fetch, run);
     } else if (!fetch->large->follows || swarm_fetch_is_urgent(fetch)) {
         rv = admit_whole(swarm, fetch);
-        if (rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_AGAIN && is_demanded(fetch, run->index))
+        if (rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_AGAIN &&
+            swarm_space_is_demanded(fetch, run->index))
             rv = admit_run(swarm, fetch, run);
     }
     if (rv == REPLICA_E_ABSENT) /* The content was removed. The piece's arrival restarts the fetch. */

@@ -39,11 +39,10 @@ struct replica_buffer_ops {
     struct replica_buffer_status (*status)(struct replica_contents *contents);
     void (*set_mode)(struct replica_contents *contents, const struct replica_content_id *id,
                      enum replica_write_mode mode);
-    /* Notes that chunks have reached their reader, so that they may be dropped. */
-    void (*consume)(struct replica_contents *contents, const struct replica_content_id *id,
-                    struct replica_range range);
-    /* Drops the chunk that was consumed longest ago and is not held, if more than `kept` bytes are consumed. */
-    bool (*drop)(struct replica_contents *contents, uint64_t kept, struct replica_chunk_name *ret_chunk);
+    uint64_t (*visit)(struct replica_contents *contents, const struct replica_content_id *id,
+                      struct replica_range range, bool consumes);
+    /* If consumed chunks take over half of the buffer, it drops the oldest one that is not held. */
+    bool (*drop)(struct replica_contents *contents, struct replica_chunk_name *ret_chunk);
 };
 
 /* Zeros for a store without a buffer. */
@@ -51,6 +50,23 @@ static inline struct replica_buffer_status replica_contents_buffer_status(struct
 {
     return contents->ops->buffer == NULL ? (struct replica_buffer_status){0}
                                          : contents->ops->buffer->status(contents);
+}
+
+/* The buffered bytes of a range. */
+static inline uint64_t replica_contents_buffer_bytes(struct replica_contents *contents,
+                                                     const struct replica_content_id *id,
+                                                     struct replica_range range)
+{
+    return contents->ops->buffer == NULL ? 0 : contents->ops->buffer->visit(contents, id, range, false);
+}
+
+/* Notes that chunks have reached their reader, so that they may be dropped. */
+static inline void replica_contents_buffer_consume(struct replica_contents *contents,
+                                                   const struct replica_content_id *id,
+                                                   struct replica_range range)
+{
+    if (contents->ops->buffer != NULL)
+        (void)contents->ops->buffer->visit(contents, id, range, true);
 }
 
 #endif

@@ -231,6 +231,10 @@
     X(RECORD_BEFORE_NAME_SYNCED, "a chunk is recorded as durable only after its directory is synced")        \
     X(FREE_BEFORE_LOG_SYNCED, "space is punched or unlinked only after the log is synced")                   \
     X(TRUST_UNSYNCED_CHUNKS, "recovery verifies the chunks that were not synced")                            \
+    X(WRITE_BACK_IS_DURABLE, "a chunk that was written behind is unsynced until its file is synced")         \
+    X(IGNORE_FAILED_WRITE_BACK, "a failed writeback fails the store, because no sync reports it again")      \
+    X(REMOVE_KEEPS_BUFFERED, "a content that is removed loses its chunks in memory too")                     \
+    X(BUFFERED_IS_STORED, "a fetch ends only when none of its chunks is left in memory")                     \
     X(TRUST_PAGE_CACHE, "recovery reads from the disk, because a failed sync leaves pages in memory")        \
     X(FOLD_WITHOUT_COMPARING, "a version joins a tail file only if that has its bytes")                      \
     X(FOLD_BEFORE_SYNC, "a tail file is synced before a version moves into it")                              \

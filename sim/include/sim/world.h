@@ -124,6 +124,9 @@ bool world_disk_has_failed_operation(const struct world *world, size_t node);
 /* Limits the node's contents from now on, also in later lives; 0: no limit. A process that has started without a limit
  * evicts nothing. */
 void world_disk_set_cache_size(struct world *world, size_t node, uint64_t bytes);
+/* From its next start on, the node has a write-behind buffer of so many chunks, and its disk takes up to `ms` for each piece
+ * of work. The time also changes at once. */
+void world_behind_set(struct world *world, size_t node, uint32_t chunks, uint32_t ms);
 
 enum world_damage {
     /* A bit of a data file is flipped, in silence: whoever reads there finds it. */

@@ -220,6 +220,11 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_MINT_ANY_STAMP] = "test_world_writer/stamps_do_not_run_away",
     [REPLICA_MUTANT_FREE_BEFORE_LOG_SYNCED] =
         "test_contents_crash/space_is_freed_only_after_the_log_is_synced",
+    [REPLICA_MUTANT_WRITE_BACK_IS_DURABLE] = "test_world_behind/power_fails_while_the_disk_is_behind",
+    [REPLICA_MUTANT_IGNORE_FAILED_WRITE_BACK] = "test_contents_behind/a_failed_writeback_fails_the_next_sync",
+    [REPLICA_MUTANT_REMOVE_KEEPS_BUFFERED] =
+        "test_contents_behind/erased_and_damaged_contents_leave_the_buffer",
+    [REPLICA_MUTANT_BUFFERED_IS_STORED] = "test_world_behind/a_warm_ends_only_when_everything_is_stored",
     [REPLICA_MUTANT_TRUST_PAGE_CACHE] = "test_contents_crash/recovery_after_a_failed_sync_reads_the_disk",
     [REPLICA_MUTANT_FOLD_WITHOUT_COMPARING] = "test_contents_fold/unrelated_versions_keep_their_bytes",
     [REPLICA_MUTANT_FOLD_BEFORE_SYNC] = "test_contents_fold/versions_survive_a_fault_at_any_point",

@@ -1,7 +1,6 @@
 /* What a node says that it has of a content, it has verified. */
 #include "oracle/promises.h"
 
-#include "gossip/cache.h"
 #include "replica/catalog.h"
 #include "replica/origin.h"
 #include "replica/span.h"
@@ -113,8 +112,7 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
         return;
     /* Messages leave at the end of their step, which may have evicted a chunk, or found it damaged, after it was announced. */
     if (!oracle_excuse(world, WORLD_EXCUSE_ANNOUNCED_THEN_DROPPED,
-                       at->has_step_found_damage ||
-                           gossip_cache_status(at->peer).evicted_bytes != at->evicted_before_step) &&
+                       at->has_step_found_damage || behind_lost_bytes(at) != at->evicted_before_step) &&
         !oracle_excuse(world, WORLD_EXCUSE_ANNOUNCED_SPAN, is_inherited_span(contents, &content)))
         world_fail(world, "node %zu says that it has what it has not verified", node);
 }

@@ -246,7 +246,8 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_RARE);
     draw_rare(&drawing);
     gossip_random_init(&drawing.random, seed, STREAM_NEWCOMERS);
-    if (size->nodes == 0 && (size->fixed & (1u << SETTING_NODES | 1u << SETTING_NEWCOMERS)) == 0 &&
+    if (size->nodes == 0 &&
+        (size->fixed & ((uint64_t)1 << SETTING_NODES | (uint64_t)1 << SETTING_NEWCOMERS)) == 0 &&
         chance(&drawing, NEWCOMERS_PERCENT))
         draw_newcomers(&drawing);
     gossip_random_init(&drawing.random, seed, STREAM_ORIGIN);

@@ -108,6 +108,8 @@ void draw_store_versions(struct drawing *drawing)
         put.at_ms += draw(drawing, GAP_MS, PAUSE_MS);
         put.values[FIELD_BYTES] += draw(drawing, 1, chunk);
     }
+    if (chance(drawing, 50))
+        drawing->plan->settings[SETTING_SLOW_DISK] = draw(drawing, 1, SPREAD_MS);
 }
 
 /* A file grows in small steps, mostly on one node. Some logs cross the end of their first chunk. */

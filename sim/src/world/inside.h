@@ -60,6 +60,7 @@ enum event_kind {
     EVENT_SYNCED, /* the log, with the contents */
     EVENT_MAP_SYNCED,
     EVENT_FLUSH,   /* of the contents */
+    EVENT_BEHIND,  /* A slow disk is ready for more work. */
     EVENT_SETTLE,  /* a draft is hashed … */
     EVENT_SETTLED, /* … and its node hears so */
     EVENT_DAMAGED, /* a content was found so */
@@ -210,7 +211,9 @@ struct node {
     uint64_t cache_bytes;        /* 0: no limit */
     uint64_t evictions, punches; /* as last seen, for marks */
     struct space space;
-    bool is_flush_planned;
+    bool is_flush_planned, is_behind_planned;
+    uint32_t buffer_chunks, behind_ms; /* world_behind_set */
+    uint64_t behind_us;
     struct replica_draft *open_draft; /* of world_early_write */
     struct replica_buffer notices;    /* of spans that the peer has not heard of yet */
     uint64_t first_draft;             /* of this life */
@@ -359,6 +362,12 @@ struct gossip_random draw_begin(const struct world *world, enum draw_kind kind, 
 uint64_t draw_between(struct gossip_random *random, uint64_t min, uint64_t max);
 bool draw_chance(struct gossip_random *random, uint32_t percent);
 uint64_t draw_delay(struct gossip_random *random, const struct world_delay *delay);
+
+/* behind.c */
+void behind_open(struct node *node);
+void behind_plan(struct node *node);
+void behind_event(struct world *world, const struct event *event);
+uint64_t behind_lost_bytes(const struct node *node); /* evicted or dropped since the peer started */
 
 void open_attach(struct node *node); /* to a new peer */
 /* Whether a program on any node has the content open. */

@@ -287,7 +287,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     event->synced = node->synced;
     gossip_update_clear(&world->update);
     node->has_step_found_damage = false;
-    node->evicted_before_step = gossip_cache_status(node->peer).evicted_bytes;
+    node->evicted_before_step = behind_lost_bytes(node);
     rv = gossip_peer_step(node->peer, event, &world->update);
     world_mix(world, world->now_ms << 24 | (uint64_t)event->kind << 16 | at);
     world_mix_bytes(world, world->update.log.bytes.data, world->update.log.bytes.size);
@@ -474,6 +474,7 @@ void shell_event(struct world *world, const struct event *event)
         [EVENT_LOCKS] = locks_event,
         [EVENT_PURGE] = purge_command_event,
         [EVENT_ORIGIN] = origin_job_event,
+        [EVENT_BEHIND] = behind_event,
     };
     const struct node *node = &world->nodes[event->node];
     if (node->peer != NULL && (event->life == 0 || event->life == node->life))

@@ -88,6 +88,7 @@ int storage_open(struct node *node)
     node->punches = stats_of(node)->punches;
     if (rv == 0) {
         early_open(node);
+        behind_open(node);
         inspect(node, true);
     }
     return rv;
@@ -222,6 +223,7 @@ void storage_after_step(struct world *world, size_t at)
     if (evictions > node->evictions)
         oracle_mark(world, WORLD_MARK_EVICTED);
     node->evictions = evictions;
+    behind_plan(node);
     if (node->is_flush_planned)
         return;
     struct replica_contents_status status = replica_contents_status(node->disk.contents);

@@ -100,6 +100,8 @@ int node_syncer_new(struct node_loop *loop, struct node_store *store,
 /* Everything that was written or filled so far, batches up to `batch` among it, is to be made durable. Loop
  * thread. */
 void node_syncer_request(struct node_syncer *syncer, uint64_t batch);
+/* The number of the sync in progress, or 0. Any thread. */
+uint64_t node_syncer_current(const struct node_syncer *syncer);
 /* Ends the thread after the sync in course; what waits is not synced. A last call of synced may still be
  * posted to the loop. */
 void node_syncer_stop(struct node_syncer *syncer);

@@ -27,6 +27,8 @@ struct node_syncer {
     pthread_cond_t changed;
     bool wanted, stop;
     uint64_t wanted_batch;
+    uint64_t begun;
+    _Atomic uint64_t current; /* It is read without the mutex. */
     /* Post is queued on the loop: results that come before it runs are told with it. */
     bool posted;
     uint64_t done_batch;
@@ -60,8 +62,10 @@ static void sync_what_waits(struct node_syncer *syncer)
     uint64_t batch = syncer->wanted_batch;
     int code;
     syncer->wanted = false;
+    syncer->current = ++syncer->begun;
     pthread_mutex_unlock(&syncer->mutex);
     code = sync_once(syncer);
+    syncer->current = 0;
     pthread_mutex_lock(&syncer->mutex);
     if (code == 0)
         syncer->done_batch = batch;
@@ -118,6 +122,11 @@ void node_syncer_request(struct node_syncer *syncer, uint64_t batch)
     syncer->wanted_batch = batch;
     pthread_cond_signal(&syncer->changed);
     pthread_mutex_unlock(&syncer->mutex);
+}
+
+uint64_t node_syncer_current(const struct node_syncer *syncer)
+{
+    return syncer->current;
 }
 
 void node_syncer_stop(struct node_syncer *syncer)

@@ -75,7 +75,9 @@ static int start_threads(struct node *node)
         rv = node_workers_new(node->loop, "invalidator", INVALIDATORS, &node->invalidators);
     if (rv == 0)
         rv = node_workers_new(node->loop, "mover", movers, &node->movers);
-    return rv == 0 ? node_syncer_new(node->loop, node->store, node_step_on_synced, node, &node->syncer) : rv;
+    if (rv == 0)
+        rv = node_syncer_new(node->loop, node->store, node_step_on_synced, node, &node->syncer);
+    return rv == 0 ? node_behind_start(node) : rv;
 }
 
 static enum gossip_begin how_to_begin(const struct node_config *config)
@@ -384,6 +386,7 @@ static void sync_last(struct node *node)
 static void end_threads(struct node *node)
 {
     assert(node->ending); /* so that what they still post steps the peer no more */
+    node_behind_stop(node);
     node_orders_close(node);
     node_wipe_stop(node);
     if (node->transport != NULL)

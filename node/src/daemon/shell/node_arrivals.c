@@ -3,7 +3,7 @@
  *   bulk channel   the connection's thread verifies and writes each chunk ──▸ one PIECE event for the run
  *   data channel   a mover verifies and writes a piece ──▸ the download limit ──▸ one PIECE event for the piece
  *
- * On both channels, a chunk may arrive as a difference, and a slow disk slows the sender down. */
+ * On both channels, a chunk may arrive as a difference, and may be buffered instead of written (node_behind.c). */
 #include "daemon/shell/node_pieces.h"
 
 #include "replica/origin.h"

@@ -23,8 +23,10 @@ static void flushed(struct node_job *job)
 void node_flush_look(struct node *node)
 {
     struct node_flush *flush = &node->flush;
-    if (node_now_ms() < flush->at_ms || node->failed != 0 || node->workers == NULL ||
-        !replica_contents_status(node->store->contents).needs_flush)
+    /* At the start of a transfer, a slow disk has not been measured, and a flush would fill its queue. */
+    if (flush->at_ms != UINT64_MAX && !replica_contents_status(node->store->contents).needs_flush)
+        flush->at_ms = node_now_ms() + FLUSH_MS;
+    if (node_now_ms() < flush->at_ms || node->failed != 0 || node->workers == NULL)
         return;
     *flush =
         (struct node_flush){.job = {.run = run_flush, .done = flushed}, .node = node, .at_ms = UINT64_MAX};

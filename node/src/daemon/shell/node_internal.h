@@ -225,6 +225,16 @@ struct node_history {
     struct replica_buffer logged; /* their ids */
 };
 
+/* node_behind.c */
+#define NODE_BEHIND_THREADS_MAX 8
+struct node_behind {
+    pthread_t threads[NODE_BEHIND_THREADS_MAX];
+    size_t n;
+};
+int node_behind_start(struct node *node); /* Errors: NOMEM. */
+void node_behind_stop(struct node *node);
+void node_behind_write_metrics(struct replica_buffer *page, const struct node *node);
+
 /* node_flush.c */
 struct node_flush {
     struct node_job job;
@@ -254,6 +264,7 @@ struct node {
     struct node_workers *app_workers;  /* what apps gave us: a file system of theirs may never answer */
     struct node_workers *movers;       /* pieces in and out: never behind a long job */
     struct node_flush flush;
+    struct node_behind behind;
     struct node_store *store;
     struct node_syncer *syncer;
     struct node_keyring *keyring;

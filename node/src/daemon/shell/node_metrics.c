@@ -413,6 +413,7 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
     node_metrics_counter(page, "remora_bad_pieces_total", "Received chunks that failed verification.",
                          swarm.bad_pieces);
     write_group(page, node, &swarm.group);
+    node_behind_write_metrics(page, node);
     node_metrics_counter(page, "remora_transport_received_bytes_total", "Bytes received from peers.",
                          transport.received_bytes);
     node_metrics_counter(page, "remora_transport_sent_bytes_total", "Bytes sent to peers.",

@@ -28,7 +28,9 @@ static struct replica_contents_part get_part(struct replica_contents *contents,
         return part;
     if (item->head.state == REPLICA_CONTENTS_PARTIAL)
         part = (struct replica_contents_part){.present = item->head.known - item->head.missing,
-                                              .claimed = item->head.stored + item->writing + item->reserved};
+                                              .claimed = item->head.stored + item->writing + item->reserved +
+                                                         item->buffered,
+                                              .buffered = item->buffered};
     store_item_leave(store, item);
     return part;
 }
@@ -74,7 +76,7 @@ static bool has_piece(struct store *store, struct store_item *item, struct repli
         return store_item_load_root(store, item) == 0;
     return store_item_page(store, item, is_chunk ? piece.index / REPLICA_PAGE_CHUNKS : piece.index, &page) ==
                0 &&
-           (!is_chunk || store_is_present(&page->places[piece.index % REPLICA_PAGE_CHUNKS]));
+           (!is_chunk || store_has_chunk(store, item, page, piece.index % REPLICA_PAGE_CHUNKS));
 }
 
 static bool has(struct replica_contents *contents, const struct replica_content_id *id,
@@ -187,6 +189,7 @@ static int begin(struct replica_contents *contents, const struct replica_content
         rv = store_map_begin(store, item);
     item->is_open = item->head.state == REPLICA_CONTENTS_PARTIAL;
     item->is_unproven = false;
+    store_buffer_set_mode(store, item, REPLICA_WRITE_THROUGH);
     item->leads = item->leads || (item->is_open && item->is_recorded); /* Its pages are in the index. */
     store_item_leave(store, item);
     return rv;
@@ -229,6 +232,7 @@ int store_init(struct store *store, struct replica_disk *disk, const struct repl
     pthread_mutex_init(&store->pack_lock, NULL);
     pthread_mutex_init(&store->lock, NULL);
     pthread_cond_init(&store->changed, NULL);
+    pthread_cond_init(&store->behind.due, NULL);
     replica_kv_batch_init(&store->batch);
     replica_transaction_init(&store->transaction, store->options.log);
     replica_transaction_begin(&store->transaction, &store->batch);
@@ -238,11 +242,14 @@ int store_init(struct store *store, struct replica_disk *disk, const struct repl
 
 void store_close(struct store *store)
 {
+    store_buffer_drop_all(store, NULL);
+    replica_table_close(&store->buffer.chunks);
     store_item_close_all(store);
     free(store->releases);
     replica_buffer_close(&store->value);
     replica_kv_batch_close(&store->batch);
     pthread_cond_destroy(&store->changed);
+    pthread_cond_destroy(&store->behind.due);
     pthread_mutex_destroy(&store->lock);
     pthread_mutex_destroy(&store->pack_lock);
     pthread_mutex_destroy(&store->reclaim_lock);
@@ -279,6 +286,7 @@ const struct replica_contents_ops store_ops = {
     .totals = get_totals,
     .sharing = store_sharing_read,
     .unproven = &store_unproven_ops,
+    .buffer = &store_buffer_ops,
     .destroy = destroy,
 };
 

@@ -6,6 +6,7 @@
  *   store_map.c      changes to a map
  *   store_file.c     data files: names, records, and the release of their space
  *   store_write.c    pieces that arrive
+ *   store_behind.c   their pace; store_buffer.c keeps those that the disk cannot take yet
  *   store_add.c      contents that were written on this node
  *   store_share.c    chunks that similar contents have
  *   store_unproven.c pages that get no such chunks until their sender has proven them
@@ -36,6 +37,7 @@
 #define REPLICA_SRC_CONTENTS_STORE_H
 
 #include "data/contents/contents_tree.h"
+#include "data/store/store_behind.h"
 #include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/scan.h"
@@ -117,6 +119,8 @@ struct store_item {
     uint64_t reserved;
     uint64_t writing; /* bytes on their way to the own file */
     uint64_t unsaved; /* bytes in the own file that its record does not count yet */
+    uint64_t buffered; /* bytes in the write-behind buffer */
+    enum replica_write_mode mode;
     uint32_t references;
     uint32_t readers, bases; /* open readers, and those of them on which drafts rest */
     bool is_recorded, is_marked;
@@ -184,6 +188,8 @@ struct store {
     uint64_t writing;           /* Bytes between store_space_take and store_space_end_write. */
     uint64_t streamed;          /* bytes of the spans that other nodes send early (replica/span.h) */
     _Atomic uint64_t awaited;   /* of those, the bytes that have not arrived. It falls without the lock. */
+    struct store_buffer buffer;
+    struct store_behind behind;
     struct replica_table items;
     uint64_t loaded_chunks;
     struct replica_list filled;
@@ -237,6 +243,13 @@ static inline bool store_range_has(struct replica_range range, uint32_t chunk)
 static inline uint32_t store_chunk(const struct store_page *page, uint32_t i)
 {
     return page->index * REPLICA_PAGE_CHUNKS + i;
+}
+
+/* Whether chunk i of a page can be read, from the disk or from the buffer. */
+static inline bool store_has_chunk(const struct store *store, const struct store_item *item,
+                                   const struct store_page *page, uint32_t i)
+{
+    return store_is_present(&page->places[i]) || store_buffer_find(store, item, store_chunk(page, i)) != NULL;
 }
 
 static inline bool store_is_whole(const struct store_head *head)
@@ -411,15 +424,18 @@ int store_file_load_releases(struct store *store);
 /* store_write.c */
 int store_write(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_piece piece, const void *data, size_t n);
-/* Stores a verified chunk of a PARTIAL content. Both release the lock in between. */
+/* Stores or buffers a verified chunk of a PARTIAL content. All three release the lock in between. */
 int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
+/* Writes it to the own file. is_paced: store_behind.c starts its writeback. */
+int store_write_own(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
+                    bool is_paced);
 /* The same for a content of one chunk, in any state. is_new: the floor of free space applies. */
 int store_write_packed(struct store *store, struct store_item *item, const void *data, bool is_new);
 /* Marks the item, and gives it an own file if it has none. */
 int store_write_prepare(struct store *store, struct store_item *item);
 /* Writes a chunk to its slot. No lock is held. */
 int store_write_slot(struct store *store, uint64_t file, enum replica_disk_mode mode, uint32_t chunk,
-                     const void *data, size_t n);
+                     const void *data, size_t n, bool is_paced);
 /* Ends the appending to the current pack. The caller also holds pack_lock. */
 int store_write_close_pack(struct store *store);
 
@@ -494,6 +510,7 @@ int store_space_take(struct store *store, struct store_item *item, uint64_t byte
 void store_space_end_write(struct store *store, uint64_t bytes); /* The caller counts what was stored. */
 
 /* store_evict.c */
+bool store_evict_is_held(const struct store_item *item, uint32_t chunk);
 int store_evict(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_range range, bool is_forced, struct replica_evicted *ret_evicted);
 int store_evict_remove(struct replica_contents *contents, const struct replica_content_id *id);

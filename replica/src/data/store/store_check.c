@@ -108,12 +108,13 @@ static void check_items(const struct store *store)
     uint64_t reserved = 0, unsaved = 0;
     REPLICA_TABLE_EACH (const struct store_item, item, &store->items, slot) {
         assert(item->writing == 0);
+        assert(item->buffered == 0 || item->head.state != REPLICA_CONTENTS_ABSENT);
         assert(item->reserved == 0 || item->is_open);
         assert(item->unsaved == 0 || item->is_marked);
         reserved += item->reserved;
         unsaved += item->unsaved;
     }
-    assert(reserved == store->reserved);
+    assert(reserved + store->buffer.reserved == store->reserved);
     assert(unsaved == store->unsaved);
 }
 

@@ -38,7 +38,7 @@ void replica_contents_unhold(struct replica_contents_hold **hold)
     *hold = NULL;
 }
 
-static bool is_held(const struct store_item *item, uint32_t chunk)
+bool store_evict_is_held(const struct store_item *item, uint32_t chunk)
 {
     REPLICA_LIST_EACH (const struct replica_contents_hold, hold, &item->holds, link)
         if (store_range_has(hold->range, chunk) && !REPLICA_MUTANT(EVICT_HELD_CHUNKS))
@@ -75,6 +75,8 @@ int store_evict_item(struct store *store, struct store_item *item)
     int rv;
     assert(item->head.state == REPLICA_CONTENTS_PARTIAL || item->head.state == REPLICA_CONTENTS_COMPLETE);
     note_eviction(store, item);
+    if (!REPLICA_MUTANT(REMOVE_KEEPS_BUFFERED))
+        store_buffer_drop_all(store, item);
     rv = store_map_drop_all(store, item);
     if (rv == 0)
         rv = store_item_each_page(store, item, REPLICA_RANGE_ALL, unindex_page, NULL);
@@ -133,17 +135,36 @@ struct eviction {
     uint64_t file;     /* whose chunks all go together */
     bool has_skipped;  /* Something stays that could go later. */
     uint32_t low, end; /* of the chunks that went */
+    uint64_t buffered; /* their bytes that were in the buffer */
 };
+
+static void widen(struct eviction *eviction, uint32_t chunk)
+{
+    eviction->low = chunk < eviction->low ? chunk : eviction->low;
+    eviction->end = chunk >= eviction->end ? chunk + 1 : eviction->end;
+}
+
+static void evict_buffered(struct store *store, const struct store_item *item, uint32_t chunk,
+                           struct eviction *eviction)
+{
+    struct store_buffered *buffered = store_buffer_find(store, item, chunk);
+    if (buffered == NULL)
+        return;
+    if (!buffered->is_reserved || store_evict_is_held(item, chunk)) { /* The former is being written. */
+        eviction->has_skipped = true;
+        return;
+    }
+    eviction->buffered += buffered->size;
+    store_buffer_drop(store, buffered);
+    widen(eviction, chunk);
+}
 
 static int drop(struct store *store, struct store_item *item, struct store_page *page,
                 const struct store_bits *chunks, struct eviction *eviction)
 {
     for (uint32_t i = 0; i < page->n; i++)
-        if (store_bit(chunks, i)) {
-            const uint32_t chunk = store_chunk(page, i);
-            eviction->low = chunk < eviction->low ? chunk : eviction->low;
-            eviction->end = chunk >= eviction->end ? chunk + 1 : eviction->end;
-        }
+        if (store_bit(chunks, i))
+            widen(eviction, store_chunk(page, i));
     note_eviction(store, item);
     return store_map_drop(store, item, page, chunks);
 }
@@ -154,7 +175,7 @@ static int find_held_in_file(struct store *store, struct store_item *item, struc
     const struct eviction *eviction = context;
     (void)store;
     for (uint32_t i = 0; i < page->n; i++)
-        if (page->places[i].file == eviction->file && is_held(item, store_chunk(page, i)))
+        if (page->places[i].file == eviction->file && store_evict_is_held(item, store_chunk(page, i)))
             return REPLICA_E_BUSY;
     return 0;
 }
@@ -191,7 +212,10 @@ static int evict_in_page(struct store *store, struct store_item *item, struct st
     int rv = 0;
     for (uint32_t i = 0; rv == 0 && i < page->n; i++) {
         const struct store_place place = page->places[i];
-        if (place.file == 0 || !store_range_has(eviction->range, store_chunk(page, i)))
+        if (!store_range_has(eviction->range, store_chunk(page, i)))
+            continue;
+        evict_buffered(store, item, store_chunk(page, i), eviction);
+        if (place.file == 0)
             continue;
         if (place.file != file.number) {
             rv = store_file_get(store, place.file, &file);
@@ -199,7 +223,7 @@ static int evict_in_page(struct store *store, struct store_item *item, struct st
             if (rv == 0 && !by_chunks)
                 rv = evict_file(store, item, &file, eviction);
         }
-        if (by_chunks && is_held(item, store_chunk(page, i)))
+        if (by_chunks && store_evict_is_held(item, store_chunk(page, i)))
             eviction->has_skipped = true;
         else if (by_chunks)
             store_set_bit(&chunks, i, true);
@@ -212,7 +236,7 @@ static int evict_in_page(struct store *store, struct store_item *item, struct st
 /* Ids without chunks are kept only for whoever is about to fetch more. */
 static bool is_useless(const struct store_item *item)
 {
-    return item->head.stored == 0 && !item->is_open &&
+    return item->head.stored == 0 && item->buffered == 0 && !item->is_open &&
            (item->id.length <= REPLICA_CHUNK_SIZE || (item->readers == 0 && item->holds.n == 0));
 }
 
@@ -256,7 +280,8 @@ int store_evict(struct replica_contents *contents, const struct replica_content_
     rv = evict(store, item, &eviction);
     if (rv == 0)
         *ret_evicted = (struct replica_evicted){.range = {eviction.low, eviction.end - eviction.low},
-                                                .bytes = before - store->totals.bytes - store->unsaved};
+                                                .bytes = eviction.buffered + before - store->totals.bytes -
+                                                         store->unsaved};
     store_item_leave(store, item);
     return rv;
 }

@@ -91,7 +91,7 @@ static int pass_chunk(struct pass *pass, uint32_t chunk)
     if (file != 0)
         pass->checksum += replica_chunk_checksum(chunk, pass->data, n);
     if (file != 0 && file != own && pass->gathers)
-        rv = store_write_slot(store, own, REPLICA_DISK_WRITE, chunk, pass->data, n);
+        rv = store_write_slot(store, own, REPLICA_DISK_WRITE, chunk, pass->data, n, false);
     if (rv == 0 && pass->progress != NULL && pass->progress(pass->context, at + n) != 0)
         rv = REPLICA_E_CANCELLED;
     pthread_mutex_lock(&store->lock);

@@ -96,7 +96,7 @@ int store_item_get(struct store *store, const struct replica_content_id *id, str
 
 static bool is_idle(const struct store_item *item)
 {
-    return item->references == 0 && !item->is_open && !item->is_marked;
+    return item->references == 0 && !item->is_open && !item->is_marked && item->buffered == 0;
 }
 
 /* A partly cached content stays while memory allows, so that its chunks are not verified again for each reader. */
@@ -246,7 +246,7 @@ void store_item_trim(struct store *store)
         if (store->loaded_chunks <= STORE_LOADED_CHUNKS_MAX / 2)
             break;
         for (uint32_t page = 0; item->is_recorded && page < replica_merkle_pages(item->id.length); page++)
-            if (item->pages[page] != NULL && is_clean(item->pages[page]))
+            if (item->pages[page] != NULL && item->buffered == 0 && is_clean(item->pages[page]))
                 free_page(store, &item->pages[page]);
         if (is_idle(item))
             destroy(store, item);

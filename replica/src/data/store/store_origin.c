@@ -27,7 +27,7 @@ static int learn_id(struct store *store, struct store_item *item, uint32_t chunk
         rv = add_placeholders(store, item, index, &page);
     if (rv != 0 || memcmp(&page->ids[i], id, sizeof *id) == 0)
         return rv;
-    const bool is_taken = store_is_present(&page->places[i]) || page->places[i].flags & STORE_WRITING;
+    const bool is_taken = store_has_chunk(store, item, page, i) || page->places[i].flags & STORE_WRITING;
     if (is_taken && memcmp(&page->ids[i], item->id.root, sizeof *id) != 0)
         return REPLICA_E_MISMATCH;
     page->ids[i] = *id;

@@ -102,6 +102,8 @@ static int read_part(struct store *store, struct store_item *item, bool verifies
     struct store_page *page;
     bool checks;
     int rv = locate(store, item, verifies, part);
+    if (rv == REPLICA_E_ABSENT)
+        return store_buffer_read(store, item, part->chunk, part->skip, part->data, part->n);
     if (rv != 0)
         return rv;
     if (part->place.file == 0) {

@@ -110,6 +110,8 @@ static int sync_files(struct store *store, struct files_due *due)
         store_file_path(due->numbers[i], path);
         if ((i == 0 || due->numbers[i] != due->numbers[i - 1]) && !REPLICA_MUTANT(RECORD_BEFORE_DATA_SYNCED))
             rv = store_file_sync_path(store, path);
+        if (rv == 0)
+            rv = store_behind_check_sync(store, due->numbers[i]);
         misses = misses || rv == REPLICA_E_NOTFOUND;
         rv = rv == REPLICA_E_NOTFOUND ? 0 : rv;
     }

@@ -64,7 +64,7 @@ static int compare_page(const struct matching *matching, struct store_item *sour
             continue;
         if (other->places[i].file != 0)
             add_chunk(&match->stored, i);
-        if (other->places[i].file != 0 || source->is_open)
+        if (other->places[i].file != 0 || source->is_open || source->buffered > 0)
             add_chunk(&matches->available, i);
     }
     return 0;
@@ -83,7 +83,7 @@ static int add_match(void *context, const struct replica_content_id *id)
     rv = store_item_get(matching->store, id, &source);
     if (rv != 0)
         return rv;
-    if (source->head.stored > 0 || source->is_open)
+    if (source->head.stored > 0 || source->is_open || source->buffered > 0)
         rv = compare_page(matching, source);
     store_item_put(matching->store, source);
     return rv;
@@ -98,7 +98,7 @@ static void match_page(struct store *store, const struct store_item *item, const
     *matches = (struct replica_matches){.n = 0};
     counts_all |= store_share_each_similar(store, page, add_match, &matching) != 0;
     for (uint32_t i = 0; i < page->n; i++)
-        if (!(page->places[i].flags & STORE_HOLE) && (counts_all || page->places[i].file != 0))
+        if (!(page->places[i].flags & STORE_HOLE) && (counts_all || store_has_chunk(store, item, page, i)))
             add_chunk(&matches->available, i);
 }
 

@@ -150,7 +150,7 @@ static int open_slot(struct store *store, uint64_t file, enum replica_disk_mode 
 }
 
 int store_write_slot(struct store *store, uint64_t file, enum replica_disk_mode mode, uint32_t chunk,
-                     const void *data, size_t n)
+                     const void *data, size_t n, bool is_paced)
 {
     struct replica_disk *disk = store->disk;
     const uint64_t at = chunk * REPLICA_CHUNK_SIZE;
@@ -160,10 +160,10 @@ int store_write_slot(struct store *store, uint64_t file, enum replica_disk_mode 
     if (rv != 0)
         return rv;
     rv = disk->ops->write(disk, handle, data, n, at);
-    if (rv == 0)
-        disk->ops->write_back(disk, handle, at, n);
-    else
+    if (rv != 0)
         (void)disk->ops->punch(disk, handle, at, n);
+    else if (!is_paced)
+        disk->ops->write_back(disk, handle, at, n);
     disk->ops->close(disk, handle);
     return rv;
 }
@@ -209,14 +209,17 @@ static int handle_write_error(struct store *store, struct store_item *item, int 
 
 /* The page stays in memory while one of its chunks is flagged as being written. */
 static int write_own(struct store *store, struct store_item *item, struct store_page *page, uint32_t chunk,
-                     const void *data)
+                     const void *data, bool is_paced)
 {
     const uint32_t i = chunk % REPLICA_PAGE_CHUNKS, n = replica_merkle_chunk_size(item->id.length, chunk);
     const uint64_t file = item->head.own;
     /* The faster mode may allocate neighbouring blocks, which is harmless if those are reserved, too. */
-    const enum replica_disk_mode mode =
-        item->reserved + item->writing >= item->head.missing ? REPLICA_DISK_UPDATE : REPLICA_DISK_WRITE;
+    const enum replica_disk_mode mode = item->reserved + item->writing + item->buffered >= item->head.missing
+                                            ? REPLICA_DISK_UPDATE
+                                            : REPLICA_DISK_WRITE;
     uint64_t checksum;
+    const uint64_t reserved = store_buffer_unreserve(store, store_buffer_find(store, item, chunk));
+    store_space_set_reserved(store, item, item->reserved + reserved);
     int rv = store_space_take(store, item, n);
     if (rv != 0)
         return rv;
@@ -224,7 +227,7 @@ static int write_own(struct store *store, struct store_item *item, struct store_
     item->writing += n;
     pthread_mutex_unlock(&store->lock);
     checksum = replica_chunk_checksum(chunk, data, n);
-    rv = store_write_slot(store, file, mode, chunk, data, n);
+    rv = store_write_slot(store, file, mode, chunk, data, n, is_paced);
     pthread_mutex_lock(&store->lock);
     item->writing -= n;
     store_space_end_write(store, n);
@@ -234,8 +237,12 @@ static int write_own(struct store *store, struct store_item *item, struct store_
     page->places[i].flags &= (uint8_t)~STORE_WRITING;
     if (rv != 0)
         return handle_write_error(store, item, rv);
+    if (is_paced)
+        store_behind_note_dirty(store, file, chunk);
     store_map_set(item, page, i,
                   (struct store_place){.file = file, .flags = STORE_UNSYNCED | STORE_VERIFIED});
+    if (is_paced && REPLICA_MUTANT(WRITE_BACK_IS_DURABLE))
+        page->places[i].flags = STORE_VERIFIED;
     item->head.checksum += checksum;
     item->unsaved += n;
     store->unsaved += n;
@@ -243,18 +250,24 @@ static int write_own(struct store *store, struct store_item *item, struct store_
     return item->head.missing == 0 ? store_map_finish(store, item, 0) : 0;
 }
 
-int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
+int store_write_own(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
+                    bool is_paced)
 {
     int rv = TRY_AGAIN;
-    if (item->id.length <= REPLICA_CHUNK_SIZE)
-        return store_write_packed(store, item, data, true);
     while (rv == TRY_AGAIN) {
         struct store_page *page;
         rv = await_slot(store, item, chunk, &page);
         if (rv == 0 && page != NULL && (rv = store_write_prepare(store, item)) == 0)
-            rv = write_own(store, item, page, chunk, data);
+            rv = write_own(store, item, page, chunk, data, is_paced);
     }
+    store->behind.has_failed = rv != 0 && rv != REPLICA_E_ABSENT;
     return rv;
+}
+
+int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
+{
+    return item->id.length <= REPLICA_CHUNK_SIZE ? store_write_packed(store, item, data, true)
+                                                 : store_behind_receive(store, item, chunk, data);
 }
 
 /* Verifying */

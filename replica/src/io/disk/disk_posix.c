@@ -74,7 +74,10 @@ static int open_file(struct replica_disk *disk, const char *path, enum replica_d
                                 [REPLICA_DISK_UPDATE] = O_RDWR | O_NOFOLLOW,
                                 [REPLICA_DISK_CREATE] = O_WRONLY | O_CREAT | O_EXCL,
                                 [REPLICA_DISK_CREATE_UPDATE] = O_RDWR | O_CREAT | O_EXCL};
-    const int fd = openat(replica_disk_posix_root(disk), path, flags[mode] | O_CLOEXEC, 0600);
+    /* A read that updates the access time can wait for the journal. Only the file's owner may turn that off. */
+    int fd = openat(replica_disk_posix_root(disk), path, flags[mode] | O_CLOEXEC | O_NOATIME, 0600);
+    if (fd < 0 && errno == EPERM)
+        fd = openat(replica_disk_posix_root(disk), path, flags[mode] | O_CLOEXEC, 0600);
     if (fd < 0)
         return errno == EACCES && (mode == REPLICA_DISK_WRITE || mode == REPLICA_DISK_UPDATE)
                    ? REPLICA_E_DENIED

@@ -1,0 +1,36 @@
+/* contents_behind: the shell's side of the write-behind buffer (replica/contents_buffer.h). The store has no threads, so the
+ * shell lends it some. Any thread. */
+#ifndef REPLICA_CONTENTS_BEHIND_H
+#define REPLICA_CONTENTS_BEHIND_H
+
+#include "replica/contents_buffer.h"
+
+struct replica_behind_options {
+    uint64_t limit;                    /* bytes of the buffer */
+    uint64_t window;                   /* bytes that may be dirty until the disk's rate has been measured */
+    uint64_t (*now_us)(void *context); /* a monotonic clock */
+    /* While the disk is behind, this is called before each writeback, and may wait briefly for a sync. It may be NULL. */
+    void (*yield)(void *context);
+    void *context;
+};
+
+/* Before this call and after the stop, every write waits for the disk. Chunks that are still buffered at the stop are never
+ * written. */
+void replica_contents_behind_start(struct replica_contents *contents,
+                                   const struct replica_behind_options *options);
+void replica_contents_behind_stop(struct replica_contents *contents);
+
+/* Whether there is work. waits: the call returns false only after the stop. */
+bool replica_contents_behind_is_due(struct replica_contents *contents, bool waits);
+
+/* What the peer has to be told, as a WRITTEN event. */
+struct replica_written {
+    struct replica_chunk_name chunk;
+    int code; /* After an error, the chunk is absent. */
+    bool is_filled;
+};
+/* Writes one buffered chunk, or waits for the writeback of one batch. Returns true, and sets *ret_written, if a write has
+ * failed, filled its content or emptied the buffer. A failed writeback fails the next sync. */
+bool replica_contents_behind_work(struct replica_contents *contents, struct replica_written *ret_written);
+
+#endif

@@ -1,0 +1,84 @@
+/* The parts of the store that let the disk follow the network (replica/contents_buffer.h). The caller holds the store's lock. */
+#ifndef REPLICA_SRC_STORE_BEHIND_H
+#define REPLICA_SRC_STORE_BEHIND_H
+
+#include "replica/contents_behind.h"
+#include "replica/list.h"
+#include "replica/table.h"
+
+#include <pthread.h>
+
+#define STORE_DIRTY_MAX 1024 /* chunks in the page cache whose writeback has not ended */
+
+struct store;
+struct store_item;
+
+/* store_buffer.c */
+struct store_buffered {
+    struct replica_slot slot;
+    struct replica_link link; /* in a queue, unless it is being written; or among the spares */
+    struct replica_link consumed;
+    struct store_item *item; /* NULL: it has left the buffer, but a thread still uses its bytes. */
+    uint32_t chunk, size, users;
+    bool is_reserved; /* It counts in store->reserved. */
+    uint8_t data[];
+};
+
+struct store_buffer {
+    struct replica_table chunks;
+    struct replica_list awaited, others; /* the queues for the disk */
+    struct replica_list consumed, spares;
+    uint64_t used; /* allocations that are not spare */
+    uint64_t reserved, written, dropped;
+    uint64_t since_us, behind_us;
+    _Atomic bool is_in_use; /* It is read without the lock. */
+};
+
+extern const struct replica_buffer_ops store_buffer_ops;
+struct store_buffered *store_buffer_find(const struct store *store, const struct store_item *item,
+                                         uint32_t chunk);
+void store_buffer_set_mode(struct store *store, struct store_item *item, enum replica_write_mode mode);
+bool store_buffer_is_full(const struct store *store);
+/* Copies a verified chunk. It does nothing if the chunk is not needed any more. Releases the lock in between. Errors: NOSPACE,
+ * ABSENT, NOMEM. */
+int store_buffer_add(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
+/* Releases the lock in between. Errors: ABSENT. */
+int store_buffer_read(struct store *store, const struct store_item *item, uint32_t chunk, size_t skip,
+                      void *data, size_t n);
+/* Ends the reservation of a chunk that is about to be written, if it is buffered. Returns the bytes. */
+uint64_t store_buffer_unreserve(struct store *store, struct store_buffered *buffered);
+/* Writes the next chunk, and releases the lock in between. */
+struct replica_written store_buffer_write_next(struct store *store);
+void store_buffer_drop(struct store *store, struct store_buffered *buffered);
+void store_buffer_drop_all(struct store *store,
+                           const struct store_item *item); /* item: NULL for every item */
+
+/* store_behind.c */
+struct store_dirty {
+    uint64_t file;
+    uint32_t chunk;
+};
+
+struct store_behind {
+    struct replica_behind_options options;
+    bool is_running;
+    bool has_failed; /* The last write of a chunk has failed, so the next one has to report its own result. */
+    pthread_cond_t due;
+    uint64_t window; /* bytes */
+    uint64_t measured_us, avoided_until_us;
+    struct store_dirty dirty[STORE_DIRTY_MAX]; /* a ring of the chunks whose writeback has not started */
+    size_t first, dirty_n;
+    size_t writing_n, started_n; /* chunks on their way into the page cache, and out of it */
+    struct replica_list batches;
+    uint64_t batches_begun;
+};
+
+uint64_t store_behind_now_us(const struct store *store);
+uint64_t store_behind_disk_rate(const struct store *store);
+/* Buffers or writes a chunk of a large content, and releases the lock in between. */
+int store_behind_receive(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
+void store_behind_note_dirty(struct store *store, uint64_t file, uint32_t chunk);
+/* Call it after a sync of the file, whose error a writeback may have taken. Returns the store's failure. No lock is held. */
+int store_behind_check_sync(struct store *store, uint64_t file);
+
+#endif

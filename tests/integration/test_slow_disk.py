@@ -1,0 +1,50 @@
+"""A cache on a disk that is far slower than the network."""
+import pathlib
+import random
+import re
+import unittest
+import urllib.request
+
+import remora
+from slow_disk import SlowDisk
+from test_mount import FUSE
+
+MIB = 1 << 20
+BUFFER = 32 * MIB  # an eighth of the cache
+DATA = random.Random(1).randbytes(4 * BUFFER)
+
+
+@unittest.skipUnless(FUSE, "needs FUSE")
+class SlowCache(unittest.TestCase):
+    def setUp(self):
+        directory = self.enterContext(remora.scratch())
+        self.disk = self.enterContext(SlowDisk(directory, "disk", 2048, float("inf")))
+        cluster = self.enterContext(remora.Cluster(1))
+        self.voter, self.port = cluster[1], remora.free_ports(1)[0]
+        self.voter.cli("volume", "create", "v")
+        pathlib.Path(directory, "source").write_bytes(DATA)
+        self.voter.cli("put", "v", f"{directory}/source", "/f")
+        self.cache = cluster.add("cache", "--cache-size", str(8 * BUFFER), "--metrics", f"127.0.0.1:{self.port}")
+        self.cache.data = f"{self.disk.path}/data"
+        self.cache.start().wait_cluster()
+        self.file = pathlib.Path(cluster.directory, "top", "f")
+        self.cache.cli("mount", "v", str(self.file.parent), "--read-only")
+        self.disk.set_rate(1)
+        self.addCleanup(self.disk.set_rate, float("inf"))
+
+    def metric(self, name):
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics") as page:
+            return int(re.search(rf"^remora_write_behind_{name} (\d+)", page.read().decode(), re.MULTILINE)[1])
+
+    def test_a_reader_passes_the_disk_and_a_warm_fills_it(self):
+        with remora.Largest(lambda: self.metric("bytes"), 0.1) as buffered:
+            self.assertTrue(self.file.read_bytes() == DATA)
+        self.assertLessEqual(buffered.value, BUFFER)
+        self.assertGreater(self.metric("dropped_bytes_total"), 0)
+        self.disk.set_rate(100)
+        self.cache.cli("warm", "v", "/f", "--wait")
+        self.assertTrue(any(path.read_bytes() == DATA for path in pathlib.Path(self.cache.data).glob("**/data/*/*")))
+
+
+if __name__ == "__main__":
+    unittest.main()

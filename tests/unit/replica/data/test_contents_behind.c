@@ -1,0 +1,302 @@
+/* The write-behind buffer of the store. The test does the work of the shell's threads, and owns the clock. */
+#include "contents_disk_fixture.h"
+#include "memory_contents.h"
+
+#include "replica/contents_behind.h"
+#include "replica/contents_unproven.h"
+#include "replica/contents_wipe.h"
+
+#define CHUNK  REPLICA_CHUNK_SIZE
+#define CHUNKS 8
+#define DIRECT 2 /* chunks in the smallest window */
+#define SIZE   (CHUNKS * CHUNK - 5)
+
+static uint8_t bytes[SIZE];
+static struct replica_hash ids[CHUNKS];
+static struct replica_content_id id;
+static struct replica_contents *contents;
+static _Atomic uint64_t clock_us, tick_us;
+
+static uint64_t read_clock(void *context)
+{
+    (void)context;
+    return clock_us += tick_us;
+}
+
+static void start(uint32_t limit, uint32_t window)
+{
+    replica_contents_behind_start(contents, &(struct replica_behind_options){.limit = limit * CHUNK,
+                                                                             .window = window * CHUNK,
+                                                                             .now_us = read_clock});
+}
+
+static void begin_content(void)
+{
+    assert_int_equal(replica_contents_begin(contents, &id), 0);
+    assert_int_equal(
+        replica_contents_write(contents, &id, (struct replica_piece){REPLICA_PIECE_PAGE, 0}, ids, sizeof ids),
+        0);
+    contents->ops->buffer->set_mode(contents, &id, REPLICA_WRITE_BEHIND);
+}
+
+static int open_store(void **state)
+{
+    (void)state;
+    for (size_t i = 0; id.length == 0 && i < SIZE; i++)
+        bytes[i] = (uint8_t)(1 + (i * 2654435761u >> 13) % 255);
+    for (uint32_t i = 0; id.length == 0 && i < CHUNKS; i++)
+        replica_merkle_chunk(bytes + i * CHUNK, replica_merkle_chunk_size(SIZE, i), &ids[i]);
+    contents_tree_root(ids, CHUNKS, SIZE, &id);
+    tick_us = 0;
+    assert_int_equal(memory_contents_new(&contents), 0);
+    start(CHUNKS - DIRECT, 0);
+    begin_content();
+    return 0;
+}
+
+static int close_store(void **state)
+{
+    (void)state;
+    replica_contents_check_invariants(contents);
+    replica_contents_destroy(&contents);
+    return 0;
+}
+
+static int write_chunk(uint32_t i)
+{
+    return replica_contents_write(contents, &id, (struct replica_piece){REPLICA_PIECE_CHUNK, i},
+                                  bytes + i * CHUNK, replica_merkle_chunk_size(SIZE, i));
+}
+
+static void write_chunks(uint32_t first, uint32_t end)
+{
+    for (uint32_t i = first; i < end; i++)
+        assert_int_equal(write_chunk(i), 0);
+}
+
+static int read_chunk(uint32_t i)
+{
+    uint8_t data[100];
+    size_t n;
+    const int rv = replica_contents_read(contents, &id, i * CHUNK + 77, data, sizeof data, &n);
+    return rv == 0 && memcmp(data, bytes + i * CHUNK + 77, sizeof data) != 0 ? REPLICA_E_MISMATCH : rv;
+}
+
+static struct replica_written drain(void)
+{
+    struct replica_written written = {0};
+    while (replica_contents_behind_is_due(contents, false))
+        (void)replica_contents_behind_work(contents, &written);
+    return written;
+}
+
+static uint64_t buffered_chunks(void)
+{
+    return replica_contents_buffer_status(contents).bytes / CHUNK;
+}
+
+static void buffered_chunks_are_readable_but_not_stored(void **state)
+{
+    const struct replica_disk_memory_stats *stats = replica_disk_memory_stats(memory_contents_disk(contents));
+    struct replica_contents_totals totals;
+    (void)state;
+    write_chunks(0, DIRECT);
+    const uint64_t operations = stats->operations;
+    write_chunks(DIRECT, CHUNKS);
+    assert_int_equal(read_chunk(CHUNKS - 1), 0);
+    assert_int_equal(stats->operations, operations);
+    replica_contents_end(contents, &id);
+    assert_int_equal(replica_contents_flush(contents), 0);
+    assert_int_equal(replica_contents_sync(contents), 0);
+    assert_int_equal(replica_contents_state(contents, &id), REPLICA_CONTENTS_PARTIAL);
+    assert_int_equal(replica_contents_part(contents, &id).present, DIRECT * CHUNK);
+    replica_contents_totals(contents, &totals);
+    assert_int_equal(totals.reserved, SIZE - DIRECT * CHUNK);
+    assert_false(replica_contents_buffer_status(contents).is_bottleneck);
+    clock_us += 500000;
+    assert_true(replica_contents_buffer_status(contents).is_bottleneck);
+    replica_contents_set_capacity(contents, CHUNK); /* The space is theirs already. */
+    assert_true(drain().is_filled);
+    assert_false(replica_contents_buffer_status(contents).is_bottleneck);
+    assert_int_equal(replica_contents_verify(contents, &id, NULL, NULL), 0);
+}
+
+static void a_disk_that_keeps_up_gets_chunks_without_a_copy(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < CHUNKS; i++) {
+        write_chunks(i, i + 1);
+        assert_int_equal(buffered_chunks(), 0);
+        drain();
+    }
+}
+
+static void arrivals_avoid_a_file_system_that_has_stalled(void **state)
+{
+    (void)state;
+    start(100, 100);
+    tick_us = 200000;
+    write_chunks(0, 1);
+    tick_us = 0;
+    write_chunks(1, 2);
+    assert_int_equal(buffered_chunks(), 1);
+    drain();
+    clock_us += 10000000;
+    write_chunks(2, CHUNKS);
+    assert_int_equal(buffered_chunks(), 0);
+}
+
+static void only_consumed_chunks_without_a_hold_are_dropped(void **state)
+{
+    struct replica_contents_hold *hold;
+    struct replica_chunk_name dropped;
+    (void)state;
+    write_chunks(0, CHUNKS);
+    replica_contents_buffer_consume(contents, &id, (struct replica_range){3, 3 /* half of the buffer */});
+    assert_false(contents->ops->buffer->drop(contents, &dropped));
+    replica_contents_buffer_consume(contents, &id, (struct replica_range){6, 1});
+    assert_int_equal(replica_contents_hold(contents, &id, (struct replica_range){3, 1}, &hold), 0);
+    assert_true(contents->ops->buffer->drop(contents, &dropped));
+    assert_int_equal(dropped.index, 4);
+    assert_int_equal(read_chunk(4), REPLICA_E_ABSENT);
+    assert_false(contents->ops->buffer->drop(contents, &dropped));
+    replica_contents_unhold(&hold);
+}
+
+static void eviction_frees_the_space_of_buffered_chunks(void **state)
+{
+    struct replica_contents_hold *hold;
+    struct replica_evicted evicted;
+    (void)state;
+    write_chunks(0, CHUNKS);
+    replica_contents_end(contents, &id);
+    assert_int_equal(replica_contents_hold(contents, &id, (struct replica_range){4, 1}, &hold), 0);
+    assert_int_equal(replica_contents_evict(contents, &id, REPLICA_RANGE_ALL, false, &evicted), 0);
+    assert_int_equal(evicted.bytes, SIZE - CHUNK);
+    assert_int_equal(evicted.range.count, CHUNKS);
+    assert_int_equal(read_chunk(4), 0);
+    replica_contents_unhold(&hold);
+    assert_int_equal(replica_contents_evict(contents, &id, REPLICA_RANGE_ALL, false, &evicted), 0);
+    assert_int_equal(replica_contents_state(contents, &id), REPLICA_CONTENTS_ABSENT);
+}
+
+static void erased_and_damaged_contents_leave_the_buffer(void **state)
+{
+    (void)state;
+    write_chunks(0, CHUNKS);
+    assert_true(replica_disk_memory_flip_any(memory_contents_disk(contents), 1));
+    assert_true(read_chunk(0) == REPLICA_E_CORRUPT || read_chunk(1) == REPLICA_E_CORRUPT);
+    assert_int_equal(buffered_chunks(), 0);
+    begin_content();
+    write_chunks(0, 3);
+    assert_int_equal(buffered_chunks(), 3);
+    assert_int_equal(replica_contents_erase(contents, &id), 0);
+    assert_int_equal(read_chunk(2), REPLICA_E_ABSENT);
+    assert_int_equal(buffered_chunks(), 0);
+}
+
+/* Otherwise a confined writer could get them by their ids alone. */
+static void buffered_chunks_need_a_proof_of_possession(void **state)
+{
+    struct replica_matches matches;
+    (void)state;
+    write_chunks(0, 4);
+    replica_contents_end(contents, &id);
+    assert_int_equal(replica_contents_unproven_match(contents, &id, 0, &matches), 0);
+    assert_int_equal(matches.available.words[0], 0xf);
+}
+
+static void a_failed_writeback_fails_the_next_sync(void **state)
+{
+    (void)state;
+    write_chunks(0, 1);
+    replica_disk_memory_fail(memory_contents_disk(contents), 2 /* opens */, 1, REPLICA_E_IO);
+    drain();
+    assert_int_equal(replica_contents_sync(contents), REPLICA_E_IO);
+}
+
+static void after_a_failed_write_arrivals_get_the_error(void **state)
+{
+    (void)state;
+    write_chunks(0, DIRECT + 1);
+    memory_contents_fill(contents, true);
+    assert_int_equal(drain().code, REPLICA_E_NOSPACE);
+    assert_int_equal(read_chunk(DIRECT), REPLICA_E_ABSENT);
+    assert_int_equal(write_chunk(DIRECT), REPLICA_E_NOSPACE);
+    memory_contents_fill(contents, false);
+    write_chunks(DIRECT, CHUNKS);
+    assert_true(drain().is_filled);
+}
+
+/* Threads, on real files */
+
+static atomic_int unexpected;
+
+static void *run_writer(void *context)
+{
+    struct replica_written written;
+    while (replica_contents_behind_is_due(contents, true))
+        (void)replica_contents_behind_work(contents, &written);
+    return context;
+}
+
+static void *run_receiver(void *context)
+{
+    struct replica_chunk_name dropped;
+    struct replica_evicted evicted;
+    for (uint32_t n = 0, i = 0; n < 5 * CHUNKS; n++, i = (i + *(uint32_t *)context) % (CHUNKS - 1)) {
+        unexpected += write_chunk(i) != 0;
+        const int rv = read_chunk(i);
+        unexpected += rv != 0 && rv != REPLICA_E_ABSENT;
+        replica_contents_buffer_consume(contents, &id, (struct replica_range){i, 1});
+        (void)contents->ops->buffer->drop(contents, &dropped);
+        if (n % 4 == 0)
+            (void)replica_contents_evict(contents, &id, (struct replica_range){i, 3}, false, &evicted);
+        unexpected += (n % CHUNKS == 0 && replica_contents_flush(contents) != 0) || buffered_chunks() > 2;
+    }
+    return NULL;
+}
+
+static void threads_share_a_buffer_that_is_mostly_full(void **state)
+{
+    uint32_t strides[] = {1, 2, 3};
+    pthread_t writers[3], receivers[3];
+    void *files;
+    close_store(state);
+    setup(&files);
+    contents = ((struct fixture *)files)->contents;
+    start(2, 0);
+    begin_content();
+    for (size_t i = 0; i < 3; i++) {
+        assert_int_equal(pthread_create(&writers[i], NULL, run_writer, NULL), 0);
+        assert_int_equal(pthread_create(&receivers[i], NULL, run_receiver, &strides[i]), 0);
+    }
+    for (size_t i = 0; i < 3; i++)
+        pthread_join(receivers[i], NULL);
+    replica_contents_behind_stop(contents);
+    for (size_t i = 0; i < 3; i++)
+        pthread_join(writers[i], NULL);
+    assert_int_equal(unexpected, 0);
+    write_chunks(0, CHUNKS);
+    assert_int_equal(replica_contents_verify(contents, &id, NULL, NULL), 0);
+    teardown(&files);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, open_store, close_store)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(buffered_chunks_are_readable_but_not_stored),
+        TEST(a_disk_that_keeps_up_gets_chunks_without_a_copy),
+        TEST(arrivals_avoid_a_file_system_that_has_stalled),
+        TEST(only_consumed_chunks_without_a_hold_are_dropped),
+        TEST(eviction_frees_the_space_of_buffered_chunks),
+        TEST(erased_and_damaged_contents_leave_the_buffer),
+        TEST(buffered_chunks_need_a_proof_of_possession),
+        TEST(a_failed_writeback_fails_the_next_sync),
+        TEST(after_a_failed_write_arrivals_get_the_error),
+        cmocka_unit_test_setup(threads_share_a_buffer_that_is_mostly_full, open_store),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -540,6 +540,11 @@ bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *vo
     if (holder != NULL && fetch->large == NULL && swarm_holder_is_asked(holder) &&
         (fetch->origin == NULL || gossip_control_has_seat(swarm->control, volume, asker)))
         return false;
+    if (fetch == NULL &&
+        replica_origin_is(content)) /* This voter may be behind, or the version may have expired. */
+        return swarm_import_check(swarm,
+                                  swarm->bucket_ops->origin_find(swarm->bucket, volume, content,
+                                                                 &(struct replica_origin_object){.size = 0}));
     return swarm_import_check(swarm, swarm->bucket_ops->locate(swarm->bucket, &swarm->imports->locator,
                                                                volume, content, 0, NULL, &location));
 }

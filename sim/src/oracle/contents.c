@@ -65,7 +65,8 @@ static bool may_relay(const struct gossip_peer *peer, const struct replica_conte
         const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
         struct replica_origin_object object;
         if (volume != NULL && replica_origin_is(content) &&
-            replica_origin_find(replica_volume_map(volume), content, &object) == 0)
+            (gossip_swarm_is_fetching(gossip_peer_swarm(peer), content) ||
+             replica_origin_find(replica_volume_map(volume), content, &object) == 0))
             return true;
         if (volume != NULL && entry->bucket.address[0] != '\0' &&
             replica_catalog_locations(replica_volume_map(volume), replica_volume_state(volume)->applied_seq,

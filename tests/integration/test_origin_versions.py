@@ -108,6 +108,7 @@ class Previous(Case):
     def test_an_older_cache_is_denied_until_it_is_upgraded(self):
         newer, older = (self.cluster.add_cache(name, "--cache-group", "g", credentials=True) for name in ("c1", "c2"))
         restart(older, PREVIOUS)
+        remora.wait_for("the members meet", lambda: newer.cli("cluster", "members").stdout.count(b"cache-group=g") == 2)
         files = self.create(large=noise(20 * MIB), **{str(i): noise(1000) for i in range(20)})
         self.assertIn(b"may not read", older.cli("ls", self.volume, check=7).stderr)
         self.check(newer, files)

@@ -218,7 +218,7 @@ int replica_origin_renew(const struct replica_map *map, uint64_t apply_seq,
         return rv;
     rv = replica_map_lookup(map, path_of(object->key), apply_seq, &version);
     if (rv == 0 && replica_origin_matches(&map->volume, object, &version.entry.blob.content))
-        strcpy(object->revision, listing.revision);
+        memcpy(object->revision, listing.revision, sizeof object->revision);
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
 }

@@ -45,7 +45,8 @@ static struct origin_item *append_item(struct replica_origin_plan *plan, struct 
     item->needs_op = true;
     item->path_n = (uint16_t)path.size;
     memcpy(item->text, path.text, path.size);
-    strcpy(item->text + path.size + 1, version != NULL ? version : "");
+    const char *stored = version != NULL ? version : "";
+    memcpy(item->text + path.size + 1, stored, strlen(stored) + 1);
     plan->text_bytes += text_n;
     return plan->items[plan->n++] = item;
 }
@@ -144,9 +145,10 @@ int replica_origin_plan_add(struct replica_origin_plan *plan, const struct repli
 static void describe_object(const struct replica_origin_plan *plan, const struct origin_item *item,
                             struct replica_origin_object *ret_object)
 {
-    strcpy(ret_object->key, item->text);
-    strcpy(ret_object->version, item->text + item->path_n + 1);
-    strcpy(ret_object->revision, plan->revision);
+    const char *version = item->text + item->path_n + 1;
+    memcpy(ret_object->key, item->text, strlen(item->text) + 1);
+    memcpy(ret_object->version, version, strlen(version) + 1);
+    memcpy(ret_object->revision, plan->revision, sizeof plan->revision);
     ret_object->size = item->size;
 }
 

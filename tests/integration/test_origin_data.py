@@ -6,6 +6,7 @@ import hashlib
 import json
 import os
 import random
+import subprocess
 import unittest
 import urllib.parse
 
@@ -199,6 +200,17 @@ class OneNode(Case):
         self.assertIn(f"s3://bucket/{self.volume}/changed: the object was changed", self.voter.tail())
         self.assertLessEqual(sum(self.bucket.sizes), 8 * MIB)
 
+    @needs_fuse
+    def test_a_copy_into_an_ordinary_mount_has_its_own_data(self):
+        files = self.create(small=noise(100000), large=noise(3 * MIB))
+        source = self.mount(self.voter)
+        self.voter.cli("warm", "--wait", self.volume)
+        self.volume += "-copy"
+        self.voter.cli("volume", "create", self.volume)
+        subprocess.run(["cp", "-r", f"{source}/.", target := self.mount(self.voter)], check=True)
+        self.voter.cli("commit", target)
+        self.check(self.voter, files)
+
     def test_small_files_are_prefetched(self):
         files = self.create(**{f"d/{i}": noise(5000) for i in range(150)})
         self.check(self.voter, dict(list(files.items())[::2]))
@@ -311,6 +323,13 @@ class Fleet(Case):
         set_trust("--distrust")
         for name in third:
             self.fails(self.caches[0], name, "CHANGED", "changed")
+
+    @remora.full("a busy machine makes nodes take leases over")
+    def test_each_zone_downloads_once(self):
+        files = self.create()
+        for node in (*self.caches, *[self.add_cache(f"z{i}", "--zone", "other", credentials=True) for i in range(2)]):
+            self.check(node, files)
+        self.assertEqual(self.copies(files), 2)
 
     @remora.full("a busy machine makes members fall back to the origin")
     def test_a_cache_group_keeps_one_copy(self):

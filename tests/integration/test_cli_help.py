@@ -22,7 +22,7 @@ CALLS = {
     "purge": ("w purged --missing --no-wait",),
     "restore": ("v tree/gone{n}", "cp v tree/f tree/gone{n}", "rm v tree/gone{n}"), "version": ("",), "help": ("",),
 }
-ELSEWHERE = ("node", "watch", "cluster init", "cluster leave", "cluster forget", "cluster recover", "key revoke", "store rekey", "store unlock", "store lock", "bucket check", "volume bucket", "volume recover", "import", "export")  # the settings of a node; what never ends; what begins or ends its cluster; what needs a server
+ELSEWHERE = ("node", "watch", "cluster init", "cluster leave", "cluster forget", "cluster recover", "key revoke", "store rekey", "store unlock", "store lock", "bucket check", "volume bucket", "volume recover", "import", "export", "refresh")  # the settings of a node; what never ends; what begins or ends its cluster; what needs a server
 # Values of options, with others that they need.
 VALUES = {
     "keygen --from": "{key} --role cache", "keygen --role": "cache --from {key}", "keygen --volume": "v --role cache --from {key}",
@@ -42,7 +42,9 @@ VALUES = {
 }
 # Those that go on until they are stopped, or need more than words.
 NOT_TRIED = ("tag --if-at", "purge --status", "volume create --bucket", "volume clone --bucket", "wait --mount", "checkout --follow", "mount --fuse-fd", "put --from-command", "restore --at", "get --at", "volume create --voters", "volume voters --set",
-             "volume create --require-encryption", "volume set --require-encryption", "volume create --encrypt", "volume clone --encrypt")
+             "volume create --require-encryption", "volume set --require-encryption", "volume create --encrypt", "volume clone --encrypt",
+             *(f"volume create --{name}" for name in ("origin", "profile", "anonymous", "include", "refresh", "no-list")),
+             *(f"volume set --{name}" for name in ("refresh", "trust", "distrust")))
 
 
 def options_of(verb):

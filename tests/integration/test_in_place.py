@@ -5,6 +5,7 @@ import pathlib
 import re
 import unittest
 
+import buckets
 import guides
 import remora
 from origins import OriginCluster
@@ -169,6 +170,30 @@ class OneNode(unittest.TestCase):
         self.refused("twin was not fully searched.*same object", "purge", "purged", "f", code=4)
 
 
+class Credentials(unittest.TestCase):
+    @mounts
+    @remora.full("another server and node")
+    def test_a_starting_node_without_default_credentials_reads_by_profile_and_in_public(self):
+        cluster = self.enterContext(OriginCluster(0))
+        home = pathlib.Path(cluster.directory)
+        cluster.put({"a/f": b"a", "b/f": b"b", "c/f": b"c"})
+        cluster.hub.publish("o/n", {"f": b"hub"})
+        write_tree(home, {"credentials": f"[lab]\naws_access_key_id={buckets.KEY_ID}\naws_secret_access_key={buckets.SECRET}\n"})
+        variables = {**cluster.environment(credentials=False), "AWS_SHARED_CREDENTIALS_FILE": f"{home}/credentials"}
+        node = remora.Node(cluster.directory, "alone", remora.free_ports(1)[0], [], variables).start(wait=False)
+
+        def run(url, check=0):
+            return node.cli("run", "--timeout", str(remora.READY_S), "-v", f"{url}:{home}/top", "cat", f"{home}/top/f", check=check).stdout
+
+        self.assertEqual(run("hf://o/n"), b"hub")
+        run("s3://bucket/a", check=7)
+        node.cli("volume", "create", "a", "--origin", "s3://bucket/a", "--profile", "lab")
+        self.assertEqual(run("s3://bucket/a"), b"a")
+        cluster.make_public()
+        node.cli("volume", "create", "b", "--origin", "s3://bucket/b", "--anonymous")
+        self.assertEqual(run("s3://bucket/b") + run("s3://bucket/c"), b"bc")
+
+
 class Fleet(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -217,6 +242,16 @@ class Fleet(unittest.TestCase):
         self.assertEqual((read(f"{fixed}/cached"), self.voter.cli("cat", f"{name}@old", "cached").stdout), (b"old", b"old"))
         self.cache.cli("reload", fixed)
         self.assertEqual(read(f"{fixed}/cached"), b"newer")
+
+    @mounts
+    @remora.full("the listing is large enough for a cache to mount it before it has the metadata")
+    def test_a_new_cache_shows_the_age_of_a_large_listing(self):
+        self.cluster.hub.publish("o/large", {f"d/{i}": b"%d" % i for i in range(30_000)})
+        self.cluster.create("large", url="hf://o/large")
+        listing = ask(self.voter, "volume", "info", "large")["listing"]
+        with mounted(self.cache, "hf://o/large/d", name="large") as top:
+            self.assertEqual(read(f"{top}/77"), b"77")
+            remora.wait_for("the mount has no age", lambda: listing in [mount["listing"] for mount in ask(self.cache, "mounts")["mounts"]])
 
     def test_a_voter_evicts_all_but_pinned_data(self):
         pinned, other = ({key: data} for key, data in self.create("evict", 2, 2 * MIB).items())

@@ -11,7 +11,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 COMMAND = re.compile(r"`remora ([a-z][^`]*)`|^(?: {4,}|\$ )?remora ([a-z].*)", re.M)
 END = re.compile(r" -- |[#|;&]|\$\(")
 FLAG = re.compile(r"(?<![\w-])--[a-z][a-z0-9-]*(?![\w%-])")
-HASH_LABELS = {"certificate", "data", "gate", "hello", "key id", "metadata", "own words", "revocation", "span"}  # "remora …" in the formats
+HASH_LABELS = {"certificate", "data", "gate", "hello", "key id", "metadata", "orig", "own words", "revocation", "span"}  # "remora …" in the formats
 CONTINUATION = re.compile(r'"\s*\\?\n\s*f?"|\\\n')
 
 

@@ -24,6 +24,7 @@ LIMITS = {
     "volume name": "GOSSIP_VOLUME_NAME_MAX",
     "metadata of a recovery point": "BUCKET_POINT_PARTS_MAX; REPLICA_ARCHIVE_PART_SIZE",
     "ranges of a bucket whose reader a voter remembers": "bucket_lease.SETS * bucket_lease.WAYS; REPLICA_CHUNK_SIZE",
+    "an origin's URL": "GOSSIP_ORIGIN_URL_MAX; GOSSIP_ORIGIN_INCLUDE_MAX; GOSSIP_ORIGIN_TRUSTED_MAX",
     "URL of a bucket": "GOSSIP_BUCKET_ADDRESS_MAX",
     "storage nodes that probe a new bucket": "bucket_probe.TARGETS_MAX; bucket_probe.PROBES_MAX",
     "checks of one bucket at a time": "bucket_check.CHECKS_MAX; BUCKET_ID_SET_MAX",

@@ -114,8 +114,7 @@ static const struct attribute {
     const char *expected;
     bool chooses_data;
 } ATTRIBUTES[] = {
-    {CSI_ATTRIBUTES_VOLUME, read_volume_name,
-     "the name of a volume, without a tag or a path, or an s3:// or hf:// URL", true},
+    {CSI_ATTRIBUTES_VOLUME, read_volume_name, "a URL, or a volume's name without a tag or a path", true},
     {"tag", read_tag, "a tag, a commit id or a time such as 20270131T120000Z", true},
     {"subPath", read_sub_path, "a directory inside the volume", true},
     {"follow", read_following, "true, false or warm", false},

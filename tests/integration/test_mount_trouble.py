@@ -134,7 +134,7 @@ class Trouble(unittest.TestCase):
             writer.cli("volume", "create", "v")
             data = os.urandom(3_000_000)
             writer.cli("put", "v", "-", "/f", input=data)
-            with mounted(reader, "v", "--read-only") as top:
+            with mounted(reader, "v", "--read-only", "--timeout", "30") as top:
                 writer.pause()
                 try:
                     with subprocess.Popen(["cat", os.path.join(top, "f")], stdout=subprocess.PIPE, stderr=subprocess.PIPE) as waiting:

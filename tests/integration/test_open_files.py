@@ -152,7 +152,7 @@ class Timeouts(Case):
         self.cache.cli("wait", "--mount", self.path)
         self.assertEqual(self.timeouts(), [600000])
         self.cache.cli("umount", self.path)
-        for options, expected in (((), 30000), (("--timeout", "90"), 90000)):
+        for options, expected in (((), 30000), (("--read-only",), 600000), (("--timeout", "90"), 90000)):
             with mounted(self.cache, "v", *options):
                 self.assertEqual(self.timeouts(), [expected])
                 self.cache.cli("umount", self.path)

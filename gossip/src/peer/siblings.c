@@ -83,11 +83,11 @@ static bool list(const struct replica_map *map, struct replica_path directory, s
 
 /* Any of several names will do, because nothing is prefetched until a second file of its directory is read. A long directory
  * is listed from the content on. */
-size_t peer_siblings_of(void *context, const struct replica_id *volume,
-                        const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
-                        size_t max)
+size_t gossip_siblings_list(const struct gossip_peer *peer, const struct replica_id *volume,
+                            const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
+                            size_t max)
 {
-    const struct replica_map map = gossip_partial_map_of(context, volume, content);
+    const struct replica_map map = gossip_partial_map_of(peer, volume, content);
     struct listing listing = {.content = content, .siblings = ret, .max = max};
     struct replica_path path, directory, name;
     char text[REPLICA_PATH_MAX + 1];
@@ -101,4 +101,11 @@ size_t peer_siblings_of(void *context, const struct replica_id *volume,
     ret[0] = (struct gossip_swarm_sibling){*content, pattern_of(name)};
     listing.n = 1;
     return list(&map, directory, name, &listing) ? listing.n : 0;
+}
+
+size_t peer_siblings_of(void *context, const struct replica_id *volume,
+                        const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
+                        size_t max)
+{
+    return gossip_siblings_list(context, volume, content, ret, max);
 }

@@ -621,6 +621,7 @@ class Volume:
         shared: bool = False,
         cache_time: float = 0,
         follow: bool | str = False,
+        preload: bool = False,
         verify: bool = False,
         timeout: float | None = None,
     ) -> Iterator[str]:
@@ -630,7 +631,8 @@ class Volume:
         Such a mount caches attributes and existing names for `cache_time` seconds.
         With `follow=True` the mount reloads after each commit, and with `follow="warm"` once the new files
         are local. With `verify=True` every read is checked against the file's hash. A read whose data is unreachable
-        waits for `timeout` seconds (default 30).
+        waits for `timeout` seconds (default 30, or 600 if read-only). With `preload=True`, a read-only mount fetches a
+        large file when it is opened.
 
             with volume.mount("/data") as data:
                 table = pandas.read_csv(f"{data}/table.csv")
@@ -646,7 +648,7 @@ class Volume:
         place = os.path.realpath(path)
         options: dict[str, object] = {"verify": verify, **sharing, **self._mount_options, **mode, **waiting}
         options["sub"] = self._in_volume(self._mount_options.get("sub", ""))
-        call(self._socket, "mount.create", volume=self.name, path=place, **options)
+        call(self._socket, "mount.create", volume=self.name, path=place, preload=preload, **options)
         try:
             yield place
         finally:

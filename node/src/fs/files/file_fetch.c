@@ -33,6 +33,7 @@
 #define REFUSED_TOLD_MS  600000 /* … and how long the last one is believed to be news */
 #define FAILED_AGAIN_MS  10000  /* between log lines about failed reads of one file … */
 #define FAILED_OTHER_MS  100    /* … and of different files */
+#define EVICTION_MS      5000   /* Space that takes longer to free is probably in use. */
 #define REASON_TEXT      1280
 #define LOOK_MS          250 /* between looks at deadlines, and before holders are tried again */
 
@@ -56,7 +57,7 @@ struct node_file_fetch {
     enum fetch_state state;
     unsigned round;                           /* of looks, in which it was looked at */
     uint64_t token;                           /* of the request to the peer; 0: none */
-    uint64_t at_ms;                           /* WAITING: when to look again */
+    uint64_t at_ms; /* WAITING: when to look again; MAKING_SPACE: when it is overdue */
     uint64_t progress_ms, present, received;  /* when bytes last came, and how many there were */
     struct replica_space_wait space;          /* WAITING */
     struct replica_space_waiter space_waiter; /* MAKING_SPACE */
@@ -353,6 +354,7 @@ static void make_space(struct node_file_fetch *fetch, uint64_t disk_bytes, uint6
     waiter->done = on_space;
     waiter->context = fetch;
     fetch->state = FETCH_MAKING_SPACE;
+    fetch->at_ms = node_now_ms() + EVICTION_MS;
     if (!node_make_space(fetch->file->files->node, waiter))
         finish(fetch, REPLICA_E_NOSPACE);
 }
@@ -500,6 +502,13 @@ static void go_on(struct node_file_fetch *fetch)
 }
 
 /* Time */
+
+bool file_fetch_lacks_space(const struct node_file_fetching *fetching)
+{
+    const struct node_file_fetch *fetch = fetching->fetch;
+    return (fetch->state == FETCH_WAITING && !fetch->unreached) ||
+           (fetch->state == FETCH_MAKING_SPACE && node_now_ms() >= fetch->at_ms);
+}
 
 static void look_one(struct node_file_fetch *fetch, uint64_t now_ms)
 {

@@ -1,9 +1,11 @@
 #include "fs/files/file_source.h"
 #include "fs/files/files_internal.h"
 
+#include "replica/contents_store.h"
 #include "replica/merkle.h"
 
 #include <string.h>
+#include <unistd.h>
 
 void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLINE_MAX],
                           struct replica_blob *ret_blob)
@@ -24,11 +26,27 @@ void node_file_source_get(struct node_file *file, uint8_t ret_bytes[REPLICA_INLI
 
 struct replica_contents_copy node_file_source_copy(struct node_file *file)
 {
-    struct file_version *version = files_version(file);
     struct replica_content_id content;
-    const bool has_content = files_content_of(version, &content);
-    files_version_release(version);
+    const bool has_content = files_content(file, &content);
     return replica_contents_reader_copy(file->files->contents, has_content ? &content : NULL);
+}
+
+bool node_file_source_is_local(struct node_file *file)
+{
+    struct replica_content_id content;
+    return !files_content(file, &content) ||
+           replica_contents_state(file->files->contents, &content) >= REPLICA_CONTENTS_FILLED;
+}
+
+bool node_file_source_is_whole(struct node_file *file)
+{
+    struct replica_content_id content;
+    int fd;
+    if (!files_content(file, &content) ||
+        replica_contents_open_file(file->files->contents, &content, false, &fd) != 0)
+        return false;
+    close(fd);
+    return true;
 }
 
 void node_file_source_disown(struct node_file *file)

@@ -16,4 +16,8 @@ void node_file_source_disown(struct node_file *file);
 /* Whether the ids on this node show that two files have the same chunk at `offset`. */
 bool node_file_source_shares_chunk(struct node_file *a, struct node_file *b, uint64_t offset);
 
+/* Whether all of the file's committed data is on this node's disk, and whether it is also in a single data file. */
+bool node_file_source_is_local(struct node_file *file);
+bool node_file_source_is_whole(struct node_file *file);
+
 #endif

@@ -48,6 +48,14 @@ bool files_content_of(struct file_version *version, struct replica_content_id *r
     return true;
 }
 
+bool files_content(struct node_file *file, struct replica_content_id *ret_content)
+{
+    struct file_version *version = files_version(file);
+    const bool has_content = files_content_of(version, ret_content);
+    files_version_release(version);
+    return has_content;
+}
+
 static struct file_version *new_version(struct node_files *files, enum file_source source)
 {
     struct file_version *version = calloc(1, sizeof *version);
@@ -297,6 +305,7 @@ void node_files_destroy(struct node_files **files)
     prefetch_destroy(&gone->prefetch);
     file_begin_close(gone);
     file_fetch_close(gone);
+    file_preload_close(gone);
     file_groups_close(gone);
     node_loop_timer_destroy(&gone->timer);
     pthread_mutex_destroy(&gone->open_lock);

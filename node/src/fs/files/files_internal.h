@@ -7,6 +7,7 @@
  *   file_copy.c   private copies, as descriptors
  *   file_fetch.c  bringing here what is not
  *   file_read_later.c  reading what has to be fetched first
+ *   file_preload.c  fetching whole shards before they are read
  *   file_ahead.c  telling the swarm how far a reader has come
  *   prefetch.h    fetching the other files of a directory
  *   file.c        changing drafts, and their end at a commit
@@ -60,6 +61,7 @@ struct node_files {
     unsigned backlog_threads_n;
     struct replica_list begins;
     struct replica_list fetches;
+    struct replica_list shards; /* that are being fetched ahead of a preload */
     struct prefetch *prefetch; /* NULL: it is switched off */
     struct node_timer *timer;  /* of the fetches */
     uint64_t look_at_ms;       /* when it is set to */
@@ -118,6 +120,8 @@ struct file_version *files_version(struct node_file *file);
 void files_version_release(struct file_version *version);
 /* The content that has its bytes; of a draft, those that it has not written. False: there is none. */
 bool files_content_of(struct file_version *version, struct replica_content_id *ret_content);
+bool files_content(struct node_file *file,
+                   struct replica_content_id *ret_content); /* of its current version */
 /* A draft that somebody has made. NULL: no memory. draft: taken. */
 struct file_version *files_version_of_draft(struct node_files *files, struct replica_draft *draft,
                                             bool unnamed);
@@ -146,6 +150,10 @@ void file_ahead_follow(struct node_file *file, const struct replica_content_id *
 #define FILE_DAMAGES_MAX 8 /* met by one fetch, or one read: then the disk is to blame */
 void file_fetch_look(void *files);
 void file_fetch_close(struct node_files *files);
+bool file_fetch_lacks_space(const struct node_file_fetching *fetching); /* of a fetch in progress */
+
+/* file_preload.c; loop only */
+void file_preload_close(struct node_files *files);
 
 /* file.c */
 /* Loop only: from now on the file is written, in that generation of its view. Errors: NOMEM. */

@@ -29,7 +29,6 @@ void prefetch_destroy(struct prefetch **prefetch);
 void prefetch_note_miss(struct prefetch *prefetch, const struct replica_id *volume,
                         const struct replica_content_id *content, uint64_t offset);
 
-/* For prefetch_tree.c */
 /* How many bytes count as fitting into the cache. */
 uint64_t prefetch_capacity(struct node *node);
 

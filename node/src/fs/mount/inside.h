@@ -158,6 +158,7 @@ struct mount_saved {
     size_t excess;   /* bytes by which the last rewrite exceeded its estimate */
     bool has_failed; /* the last rewrite */
     bool is_foreign; /* as restored (records.h) */
+    bool lacks_direct_mmap; /* An earlier release has answered INIT. */
 };
 
 struct node_mounts {
@@ -289,7 +290,7 @@ static inline bool mounts_is_on_loop(const struct node_mount *mount)
 /* Any thread. For a node_file_fetching, which then also waits for peers that are unreachable. */
 static inline uint32_t mounts_read_timeout_ms(const struct node_mount *mount)
 {
-    return mount->options.read_timeout_ms != 0 ? mount->options.read_timeout_ms : NODE_FILES_TIMEOUT_MS;
+    return mount_words_timeout_ms(mount->options.read_timeout_ms, mount->options.read_only);
 }
 
 /* Whose job it is: mount->job. */

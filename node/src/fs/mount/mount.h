@@ -69,6 +69,7 @@ struct node_mount_options {
     bool read_only;
     bool manual;       /* only who commits publishes; else every few seconds, and at the end */
     bool verifies;     /* Every read is checked against the file's hash. */
+    bool preloads;     /* The open of a large file waits until the file is local. */
     bool shared;       /* It has close-to-open consistency with the volume's other shared mounts. */
     bool group_writes; /* The group has the permissions of the owner (calls/attributes.c). */
     bool allows_idmap; /* It matters only until INIT, so it is not saved. */
@@ -80,7 +81,7 @@ struct node_mount_options {
     int fd;            /* of a mount that somebody else made; taken. -1: it is made here */
     uint32_t
         timeout_ms; /* how long a majority of the volume's voters is waited for; 0: as long as for any reload */
-    uint32_t read_timeout_ms;        /* how long a read waits without progress; 0: NODE_FILES_TIMEOUT_MS */
+    uint32_t read_timeout_ms;        /* how long a read waits without progress; 0: the default */
     uint32_t cache_time_ms;          /* how long a shared mount may show outdated names and attributes */
     node_mount_progress_fn progress; /* may be NULL */
 };
@@ -123,7 +124,7 @@ void node_mounts_remove(struct node_mounts *mounts, const char *path, const stru
 struct node_mount_info {
     const char *path;
     struct replica_id view, volume;
-    bool read_only, manual, verifies;
+    bool read_only, manual, verifies, preloads;
     uint32_t read_timeout_ms, cache_time_ms, uid, gid;
     bool is_warming; /* It fetches the files of a newer version, which has not stalled it before. */
     enum node_mount_follow follow;

@@ -118,7 +118,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     mount->options.path = mount->path;
     mount->options.sub = (struct replica_path){mount->sub, options->sub.size};
     mount->origin.volume = options->volume;
-    mount->origin.timeout_ms = options->read_timeout_ms;
+    mount->origin.timeout_ms = mounts_read_timeout_ms(mount);
     if (volume != NULL)
         memcpy(mount->volume_name, volume->name, sizeof mount->volume_name);
     if (mount_inodes_init(&mount->inodes) == 0) {
@@ -187,6 +187,7 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
                                              .gid = mount->options.gid,
                                              .read_only = mount->options.read_only,
                                              .verifies = mount->options.verifies,
+                                             .preloads = mount->options.preloads,
                                              .manual = mount->options.manual};
         mount_follow_describe(mount, ret_info);
         return true;

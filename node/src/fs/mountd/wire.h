@@ -15,6 +15,7 @@
 #define WIRE_INIT_EXT           (1u << 30) /* flags2 is valid */
 /* In its flags2 */
 #define WIRE_HAS_EXPIRE_ONLY (1u << 3)
+#define WIRE_DIRECT_IO_ALLOW_MMAP (1u << 4)
 #define WIRE_PASSTHROUGH     (1u << 5)
 #define WIRE_HAS_RESEND      (1u << 7)
 #define WIRE_ALLOW_IDMAP     (1u << 8)

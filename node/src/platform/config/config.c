@@ -212,8 +212,10 @@ static const struct setting SETTINGS[] = {
      "mount a volume at DIR while the node runs; with shared, closed files are visible in all shared mounts "
      "at once, and cache-time=S caches their attributes and names; "
      "with commit=manual, only `remora commit` publishes changes; "
-     "with follow or follow=warm, the mount reloads after each commit; with verify, it checks every read "
-     "against the file's hash (repeatable)"},
+     "with follow or follow=warm, the mount reloads after each commit; with preload, the open of a large "
+     "file "
+     "waits until it is local; with verify, the mount checks every read against the file's hash "
+     "(repeatable)"},
     {"mountd", SOCKET, AT(mountd), 0, 0, "PATH",
      "the socket of remora-mountd, which mounts and enables passthrough for an unprivileged node (default: "
      "none)"},

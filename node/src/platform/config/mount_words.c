@@ -9,8 +9,11 @@
 #include <string.h>
 
 #define FORM                                                                                                 \
-    "VOL:DIR[:ro|rw][:sub=PATH][:shared][:cache-time=S][:commit=auto|manual][:follow[=warm]][:verify][:"     \
-    "timeout=S]"
+    "VOL:DIR[:ro|rw][:sub=PATH][:shared][:cache-time=S][:commit=auto|manual][:follow[=warm]][:preload]"      \
+    "[:verify][:timeout=S]"
+
+#define TIMEOUT_MS           30000
+#define READ_ONLY_TIMEOUT_MS 600000 /* A failed read kills a server that has mapped its model. */
 
 _Static_assert(MOUNT_WORDS_MESSAGE_MAX >= VERSION_WORD_MESSAGE_MAX, "a message about a version fits");
 
@@ -82,6 +85,21 @@ int mount_words_check_cache_time(uint32_t cache_time_ms, bool is_shared,
                   "a cache time needs a shared mount; other mounts cache all names until they reload");
 }
 
+int mount_words_check_preload(bool preloads, bool is_read_only, bool is_shared,
+                              char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    if (!preloads || (is_read_only && !is_shared))
+        return 0;
+    return refuse(
+        ret_message,
+        "preload needs a read-only mount that is not shared; mount a tag, or make the mount read-only");
+}
+
+uint32_t mount_words_timeout_ms(uint32_t given_ms, bool is_read_only)
+{
+    return given_ms != 0 ? given_ms : is_read_only ? READ_ONLY_TIMEOUT_MS : TIMEOUT_MS;
+}
+
 static int read_cache_time(const char *value, size_t n, struct mount_words *words, char *message)
 {
     char text[32];
@@ -134,6 +152,10 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
         words->verifies = true;
         return 0;
     }
+    if (n == strlen("preload") && memcmp(word, "preload", n) == 0) {
+        words->preloads = true;
+        return 0;
+    }
     if (n == strlen("shared") && memcmp(word, "shared", n) == 0) {
         words->shared = true;
         return 0;
@@ -161,7 +183,7 @@ static int read_option(const char *word, size_t n, struct mount_words *words, ch
     if (value == NULL)
         return refuse(message,
                       "\"%.*s\" is none of ro, rw, sub=PATH, shared, cache-time=S, commit=auto|manual, "
-                      "follow[=warm], verify and timeout=S",
+                      "follow[=warm], preload, verify and timeout=S",
                       (int)n, word);
     words->says_commit = true;
     words->automatic = value_n == 4 && memcmp(value, "auto", value_n) == 0;
@@ -236,7 +258,8 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
     if (words.shared && mount_words_check_shared(&words.version, words.says_commit && !words.automatic,
                                                  words.follow, ret_message) != 0)
         return REPLICA_E_INVALID;
-    if (mount_words_check_cache_time(words.cache_time_ms, words.shared, ret_message) != 0)
+    if (mount_words_check_cache_time(words.cache_time_ms, words.shared, ret_message) != 0 ||
+        mount_words_check_preload(words.preloads, words.read_only, words.shared, ret_message) != 0)
         return REPLICA_E_INVALID;
     words.automatic |= words.shared;
     *ret_words = words;

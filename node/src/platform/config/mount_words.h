@@ -1,5 +1,5 @@
 /* mount_words: the words that say what is mounted where: VOL[@X]:DIR[:ro|rw][:sub=PATH][:shared][:cache-time=S]
- * [:commit=auto|manual][:follow[=warm]][:verify][:timeout=S].
+ * [:commit=auto|manual][:follow[=warm]][:preload][:verify][:timeout=S].
  *
  * `remora run -v` and the node's `--mount` take the same ones. Any thread. */
 #ifndef NODE_MOUNT_WORDS_H
@@ -29,7 +29,7 @@ struct mount_words {
     struct replica_view_version version;
     char directory[PATH_MAX];       /* as it was written, but for a "~" that the shell has left there */
     char sub[REPLICA_PATH_MAX + 1]; /* canonical; "" is the whole volume */
-    bool read_only, verifies, shared;
+    bool read_only, verifies, shared, preloads;
     bool says_commit; /* commit= was given, and … */
     bool automatic;   /* … is auto, or the mount is shared */
     enum node_mount_follow follow;
@@ -54,5 +54,10 @@ bool mount_words_parse_cache_time(const char *text, uint32_t *ret_ms);
 /* Returns 0 if a mount can have that cache time, or REPLICA_E_INVALID with a message. */
 int mount_words_check_cache_time(uint32_t cache_time_ms, bool is_shared,
                                  char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+/* The same for the option `preload`. */
+int mount_words_check_preload(bool preloads, bool is_read_only, bool is_shared,
+                              char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+/* Returns a mount's read timeout, which is the default if given_ms is 0. */
+uint32_t mount_words_timeout_ms(uint32_t given_ms, bool is_read_only);
 
 #endif

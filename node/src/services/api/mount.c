@@ -175,6 +175,17 @@ static int get_shared(struct api_call *call, struct node_mount_options *options)
     return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
 }
 
+/* Reads options->preloads, after the options that it depends on. 0, or the call is answered. */
+static int get_preload(struct api_call *call, struct node_mount_options *options)
+{
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    const int code = API_PARAMS(call, API_BOOL("preload", &options->preloads));
+    if (code != 0 ||
+        mount_words_check_preload(options->preloads, options->read_only, options->shared, message) == 0)
+        return code;
+    return api_call_fail(call, REPLICA_E_INVALID, "%s", message);
+}
+
 /* What the caller has mounted himself, if anything. 0, or the call is answered. */
 static int take_fd(struct api_call *call, bool required, int *ret_fd)
 {
@@ -234,6 +245,7 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     options.shared = of->flags & REPLICA_VIEW_SHARED;
     if ((gossip_origin_is(volume) && api_volume_origin_need_channel(call) != 0) ||
         get_follow(call, &options) != 0 || get_shared(call, &options) != 0 ||
+        get_preload(call, &options) != 0 ||
         (!options.read_only && api_need(call, volume == NULL ? "" : volume->name, NODE_RIGHT_WRITE) != 0) ||
         (!options.read_only && api_params_await_peers(call) != 0) || take_fd(call, true, &options.fd) != 0)
         return;
@@ -263,7 +275,8 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
         (gossip_origin_is(volume) && api_volume_origin_need_channel(call) != 0))
         return;
     options.read_only = options.read_only || version->kind != REPLICA_VIEW_LATEST || gossip_origin_is(volume);
-    if ((!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
+    if (get_preload(call, &options) != 0 ||
+        (!options.read_only && api_need(call, volume->name, NODE_RIGHT_WRITE) != 0) ||
         (!options.read_only && api_params_await_peers(call) != 0) ||
         (!api_params_has(call, "fd") && check_path_right(call) != 0) ||
         take_fd(call, false, &options.fd) != 0)
@@ -351,6 +364,7 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
     api_pack_cstr(out, "at", view->options.version.text);
     api_pack_bool(out, "read_only", mount->read_only);
     api_pack_bool(out, "verify", mount->verifies);
+    api_pack_bool(out, "preload", mount->preloads);
     api_pack_bool(out, "shared", view->options.flags & REPLICA_VIEW_SHARED);
     api_pack_cstr(out, "commit",
                   view->options.flags & REPLICA_VIEW_AUTO || !mount->manual ? "auto" : "manual");

@@ -298,6 +298,8 @@ static const struct cli_option MOUNT[] = {
      "commit every few seconds and at unmount (default), or only on `remora commit`"},
     {0, "follow", CLI_OPTIONAL, NULL,
      "reload after each commit, or when the tag moves; with --follow=warm, once the new files are local"},
+    {0, "preload", CLI_FLAG, NULL,
+     "in a read-only mount, fetch a large file when it is opened, to read it at local speed"},
     {0, "verify", CLI_FLAG, NULL, "check every read against the file's hash, which is slower"},
     {0, "fuse-fd", CLI_NUMBER, "N", "serve this /dev/fuse descriptor, which is already mounted at DIR"},
     END,
@@ -587,7 +589,7 @@ const struct cli_verb CLI_VERBS[] = {
      "read.",
      NULL, 1, -1, cli_verb_evict},
     {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
-     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :follow or\n"
+     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=auto or :commit=manual, :preload, :follow or\n"
      ":follow=warm, :shared, :verify, and :timeout=S. A read whose data is unreachable waits for that\n"
      "timeout, or else for --timeout. With :shared, a closed file is visible at once in all shared mounts,\n"
      "as a job on several machines expects; :cache-time=1s makes its lookups cheaper.\n\n"

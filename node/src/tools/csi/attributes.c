@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define KEYS      "volume, tag, subPath, follow, commit, shared, cacheTime, uid, gid, verify and timeout"
+#define KEYS      "volume, tag, subPath, follow, commit, shared, cacheTime, uid, gid, preload, verify and timeout"
 #define PAIRS_MAX 64 /* more than the attributes and the keys that Kubernetes adds */
 
 enum access_mode {
@@ -95,6 +95,11 @@ static bool read_verify(const char *value, struct csi_attributes *attributes)
     return read_choice(value, "false", "true", &attributes->verifies);
 }
 
+static bool read_preload(const char *value, struct csi_attributes *attributes)
+{
+    return read_choice(value, "false", "true", &attributes->preloads);
+}
+
 static bool read_duration(const char *value, struct csi_attributes *attributes)
 {
     uint64_t ms = 0;
@@ -123,6 +128,7 @@ static const struct attribute {
     {"cacheTime", read_cache_time, MOUNT_WORDS_CACHE_TIME_FORM, false},
     {"uid", read_uid, "a numeric user id", false},
     {"gid", read_gid, "a numeric group id", false},
+    {"preload", read_preload, "true or false", false},
     {"verify", read_verify, "true or false", false},
     {"timeout", read_duration, "a duration of at most 12h, such as 600 or 10m", false},
 };
@@ -264,6 +270,8 @@ static enum csi_status apply_access(struct csi_call *call, const Csi__PublishReq
         attributes->shared = mode == MODE_MANY_WRITERS;
     if (mount_words_check_cache_time(attributes->cache_time_ms, attributes->shared, message) != 0)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "%s", message);
+    attributes->preloads &=
+        attributes->read_only && !attributes->shared; /* Other pods may write the claim. */
     if (group[0] == '\0')
         return CSI_OK;
     if (!read_id(group, &gid))

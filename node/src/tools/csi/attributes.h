@@ -15,7 +15,7 @@ struct csi_attributes {
     const char *url;          /* s3:// or hf://, in place of the volume; borrowed from the request, or NULL */
     char sub[REPLICA_PATH_MAX + 1];
     enum node_mount_follow follow;
-    bool read_only, manual, verifies, shared;
+    bool read_only, manual, verifies, shared, preloads;
     bool says_shared;
     bool group_writes;   /* gid is the fsGroup of the pod. */
     uint32_t uid, gid;   /* that all files show, or CSI_OWNER_ANY */

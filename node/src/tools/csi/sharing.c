@@ -1,6 +1,5 @@
 #include "tools/csi/sharing.h"
 
-#include "fs/files/files.h"
 #include "replica/merkle.h"
 #include "tools/csi/methods.h"
 
@@ -23,7 +22,7 @@ static uint64_t hash_attributes(const struct csi_attributes *attributes, const c
     snprintf(text, sizeof text, "%s %.16s %d%d%d%d %u %u %u %u %s", attributes->word.volume, follow,
              attributes->read_only, attributes->manual, attributes->verifies, attributes->shared,
              attributes->uid, attributes->gid, attributes->cache_time_ms,
-             attributes->timeout_ms != 0 ? attributes->timeout_ms : NODE_FILES_TIMEOUT_MS, attributes->sub);
+             mount_words_timeout_ms(attributes->timeout_ms, attributes->read_only), attributes->sub);
     replica_merkle_hash_bytes(text, strlen(text), &hash);
     memcpy(&key, hash.bytes, sizeof key);
     return key | 1;

@@ -6,6 +6,7 @@
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
+#include "fs/mount/calls/weights.h"
 #include "fs/mount/edits/draft.h"
 #include "fs/mount/edits/edit.h"
 #include "fs/mount/edits/open_drafts.h"
@@ -69,31 +70,22 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     atomic_store(&inode->written_ms, 0);
 }
 
-/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up, or the
- * copy may have been found damaged since it was registered). */
+/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up). */
 static int open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
                       const struct replica_blob *blob, bool writer)
 {
-    const uint64_t damages = atomic_load(&mount->inodes.damages);
-    int32_t copy = passthrough_open(mount, file);
     bool is_outdated;
     pthread_mutex_lock(&mount->inodes.lock);
     is_outdated =
         mount->options.shared && inode->file == NULL &&
         !mount_inodes_bind_has_bytes(inode, mount_attributes_hash_blob(&mount->origin.volume, blob));
-    is_outdated |= copy != 0 && damages != atomic_load(&mount->inodes.damages);
     if (inode->file == NULL && !is_outdated) {
         inode->file = file;
         file = NULL;
-        if (inode->opens == 0) { /* all others open it as the first one does */
-            inode->copy = copy;
-            copy = 0;
-        }
     }
     if (!is_outdated)
         mount_file_count_open(&mount->inodes, inode, writer);
     pthread_mutex_unlock(&mount->inodes.lock);
-    passthrough_close(mount, copy);
     if (file != NULL) /* somebody else was faster */
         node_files_release(&file);
     return is_outdated ? REPLICA_E_AGAIN : 0;
@@ -166,6 +158,8 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
             inode->pages = PAGES_CURRENT;
         if (atomic_exchange(&inode->is_behind, false))
             inode->pages = PAGES_OLD;
+        if (inode->copy != 0 && passthrough_has_alias(mount, inode)) /* repair.c has not tracked its pages. */
+            inode->pages = PAGES_OLD;
         mount_inodes_lineage_leave(&mount->inodes, inode);
         keep_size(inode);
         mount_inodes_saved_update(&mount->inodes, inode);
@@ -175,6 +169,7 @@ void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool 
         copy = inode->copy;
         inode->file = NULL;
         inode->copy = 0;
+        inode->cached_ids = 0;
     }
     pthread_mutex_unlock(&mount->inodes.lock);
     passthrough_close(mount, copy);
@@ -210,7 +205,7 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
 }
 
 /* Of one that the kernel opens: else it drops them, once it has the answer. */
-static bool has_current_pages(struct node_mount *mount, struct mount_inode *inode)
+static bool has_current_pages(struct node_mount *mount, struct mount_inode *inode, uint64_t handle)
 {
     const struct replica_contents_copy stored = node_file_source_copy(inode->file);
     bool is_current;
@@ -219,7 +214,7 @@ static bool has_current_pages(struct node_mount *mount, struct mount_inode *inod
     mount_repair_check_copy(inode, &stored);
     if (inode->pages == PAGES_OLD && !mount_repair_has_damaged_backing(inode))
         inode->pages = PAGES_DROPPED;
-    inode->dropper = mount_request;
+    inode->dropper = handle;
     is_current = inode->pages == PAGES_CURRENT;
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_current;
@@ -252,10 +247,11 @@ static int open_for_writing(fuse_req_t req, struct mount_inode *inode)
 }
 
 /* No release follows an open that has failed or was interrupted. */
-static void reply_open(fuse_req_t req, struct mount_inode *inode, struct fuse_file_info *info, int code)
+static void reply_open(fuse_req_t req, struct mount_inode *inode, struct fuse_file_info *info, int32_t copy,
+                       int code)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    if (code == 0 && passthrough_reply(req, info, inode->copy) == 0)
+    if (code == 0 && passthrough_reply(req, info, copy) == 0)
         return;
     if (!info->keep_cache)
         mount_file_outdate(mount, inode);
@@ -268,7 +264,7 @@ static void on_truncated(struct mount_change *change, int code)
 {
     if (code == REPLICA_E_STALE && mount_shared_recent_tolerates_race(change->req, change->inode))
         code = 0;
-    reply_open(change->req, change->inode, &change->info, code);
+    reply_open(change->req, change->inode, &change->info, 0, code);
 }
 
 /* Only a shared mount gets O_TRUNC here. It could not tell a SETATTR of open(2) from one of truncate(2), which it must commit. */
@@ -282,6 +278,22 @@ static void truncate_opened(fuse_req_t req, struct mount_inode *inode, const str
                                   .old_size = mount_is_resent ? UINT64_MAX : 0};
     change.takes_privileges = fuse_req_ctx(req)->uid != 0 && mount_change_has_privileges(change.mount, inode);
     mount_change_truncate(&change, 0);
+}
+
+/* Only the pages of the first id are tracked, so an alias never keeps any. */
+void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t id,
+                            struct fuse_file_info *info)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const int32_t copy = passthrough_open(mount, inode, id);
+    info->keep_cache = id == inode->number && has_current_pages(mount, inode, info->fh);
+    info->noflush = mount->options.read_only && !mount->options.shared;
+    info->direct_io = mount_shared_bypasses_cache(mount, info);
+    info->direct_io |= copy == 0 && mount_weights_bypass_cache(mount, inode);
+    if (info->flags & O_TRUNC)
+        truncate_opened(req, inode, info);
+    else
+        reply_open(req, inode, info, copy, 0);
 }
 
 void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
@@ -309,13 +321,8 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
             mount_pages_fill(mount, inode);
         mount_defer_on_open(inode, info);
         info->fh = mount_request;
-        info->keep_cache = has_current_pages(mount, inode); /* all else changes through the kernel */
-        info->noflush = mount->options.read_only && !mount->options.shared;
-        info->direct_io = mount_shared_bypasses_cache(mount, info);
-        if (info->flags & O_TRUNC)
-            truncate_opened(req, inode, info);
-        else
-            reply_open(req, inode, info, 0);
+        if (!mount_weights_preload(req, inode, number, info))
+            mount_file_finish_open(req, inode, number, info);
     } else {
         fuse_reply_err(req, mount_attributes_errno(
                                 rv)); /* of ESTALE the kernel looks the name up again, and comes back */

@@ -51,6 +51,12 @@ static int add_source(struct node_mount *mount, struct mount_source *source)
     return replica_table_add(&mount->sources, &source->slot, replica_table_hash(0, &key, sizeof key));
 }
 
+static uint8_t implied_modes(const struct mount_inode *inode)
+{
+    return inode->copy == 0 ? MOUNT_ID_FIRST : 0;
+}
+
+/* A handle that has no mode yet counts as one without passthrough, unless it waits for a preload. */
 static void save_source(struct node_mount *mount, const struct mount_source *source)
 {
     const struct record_source record = {.inode = source->inode->number,
@@ -60,6 +66,15 @@ static void save_source(struct node_mount *mount, const struct mount_source *sou
                                          .backing_id = source->inode->copy};
     mount_journal_append(&mount->inodes.journal, RECORD_SOURCE, &record, sizeof record, source->bytes,
                          source->blob.size);
+    const struct record_modes modes = {record.inode, source->inode->cached_ids};
+    if (modes.cached_ids != implied_modes(source->inode) &&
+        (modes.cached_ids != 0 || (mount->options.preloads && mount_found_is_large(&source->inode->found))))
+        mount_journal_append(&mount->inodes.journal, RECORD_MODES, &modes, sizeof modes, NULL, 0);
+}
+
+void mount_handles_save_modes(struct node_mount *mount, const struct mount_inode *inode)
+{
+    save_source(mount, inode->source);
 }
 
 static void set_source(struct node_mount *mount, struct mount_source *source, const struct replica_blob *blob)
@@ -373,12 +388,25 @@ static int restore_source(struct node_mount *mount, struct mount_record *from)
         (inode = mount_inodes_peek(&mount->inodes, record.inode)) == NULL || inode->source == NULL)
         return REPLICA_E_CORRUPT;
     inode->copy = record.backing_id;
+    inode->cached_ids = implied_modes(inode);
     set_source(mount, inode->source,
                &(struct replica_blob){.kind = record.blob_kind,
                                       .data = from->body,
                                       .size = from->size,
                                       .content = record.content,
                                       .draft = record.draft});
+    return 0;
+}
+
+static int restore_modes(struct node_mount *mount, struct mount_record *from)
+{
+    struct mount_inode *inode;
+    struct record_modes record;
+    if (!mount_journal_shift(from, &record, sizeof record) ||
+        record.cached_ids > (MOUNT_ID_FIRST | MOUNT_ID_ALIAS) ||
+        (inode = mount_inodes_peek(&mount->inodes, record.inode)) == NULL || inode->source == NULL)
+        return REPLICA_E_CORRUPT;
+    inode->cached_ids = (uint8_t)record.cached_ids;
     return 0;
 }
 
@@ -391,6 +419,8 @@ int mount_handles_restore(struct node_mount *mount, struct mount_record *record)
         return restore_open(mount, record);
     if (record->kind == RECORD_SOURCE)
         return restore_source(mount, record);
+    if (record->kind == RECORD_MODES)
+        return restore_modes(mount, record);
     if (!mount_journal_shift(record, &id, sizeof id) || (handle = find_handle(mount, id)) == NULL)
         return REPLICA_E_CORRUPT;
     if (record->kind == RECORD_POSITION) {
@@ -399,8 +429,10 @@ int mount_handles_restore(struct node_mount *mount, struct mount_record *record)
     }
     inode = handle->inode;
     remove_handle(mount, handle);
-    if (inode->source == NULL)
+    if (inode->source == NULL) {
         inode->copy = 0;
+        inode->cached_ids = 0;
+    }
     return 0;
 }
 

@@ -42,6 +42,8 @@ void mount_handles_set_position(struct node_mount *mount, struct mount_handle *h
 void mount_handles_update_source(struct node_mount *mount, struct mount_inode *inode);
 /* The same, with the lock held. */
 void mount_handles_read_source(struct node_mount *mount, const struct mount_inode *inode);
+/* Lock held. The backing id or the cached_ids of an inode with handles have changed. */
+void mount_handles_save_modes(struct node_mount *mount, const struct mount_inode *inode);
 /* A commit has turned the draft into `blob`. */
 void mount_handles_settled(struct node_mount *mount, uint64_t draft, const struct replica_blob *blob);
 

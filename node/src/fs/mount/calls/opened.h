@@ -10,6 +10,9 @@ bool mount_file_may_write(const struct fuse_file_info *info);
 /* An open more of the inode's file. Errors: STALE (look its name up again), those of node_files_open. */
 int mount_file_open(struct node_mount *mount, struct mount_inode *inode, bool writer);
 void mount_file_close(struct node_mount *mount, struct mount_inode *inode, bool writer);
+/* Replies to the open of that node id, which has its handle in info->fh. Not on the loop. */
+void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t id,
+                            struct fuse_file_info *info);
 /* The inode of a request on an open file. Being open holds it. */
 struct mount_inode *mount_file_inode(fuse_req_t req, fuse_ino_t number);
 /* With the lock of inodes held: counts an open without opening the file. */

@@ -107,11 +107,20 @@ int inodes_add_name(struct mount_inodes *inodes, struct mount_inode *parent, con
 
 /* Users */
 
+static struct mount_inode *find_id(struct mount_inodes *inodes, uint64_t id)
+{
+    struct mount_inode *inode = inodes_tables_find_number(inodes, id);
+    if (inode != NULL)
+        return inode;
+    inode = inodes_tables_find_number(inodes, mount_inodes_alias(id));
+    return inode != NULL && mount_found_is_large(&inode->found) ? inode : NULL;
+}
+
 struct mount_inode *mount_inodes_use(struct mount_inodes *inodes, uint64_t number)
 {
     struct mount_inode *inode;
     pthread_mutex_lock(&inodes->lock);
-    inode = inodes_tables_find_number(inodes, number);
+    inode = find_id(inodes, number);
     if (inode != NULL)
         inode->users++;
     pthread_mutex_unlock(&inodes->lock);
@@ -136,7 +145,7 @@ void mount_inodes_forget(struct mount_inodes *inodes, uint64_t number, uint64_t 
 {
     struct mount_inode *inode;
     pthread_mutex_lock(&inodes->lock);
-    inode = inodes_tables_find_number(inodes, number);
+    inode = find_id(inodes, number);
     if (inode != NULL && inode != &inodes->root) {
         inode->lookups -= lookups < inode->lookups ? lookups : inode->lookups;
         inodes_saved_lookups(inodes, inode);

@@ -61,6 +61,20 @@ static inline bool mount_found_is_twin(const struct mount_found *found)
     return found->object != 0 && replica_id_is_zero(&found->object_id);
 }
 
+/* Files of this size are taken for weights or shards. Passthrough matters more for them than growth and cached names. */
+#define MOUNT_LARGE_MIN ((uint64_t)16 << 20)
+static inline bool mount_found_is_large(const struct mount_found *found)
+{
+    return found->kind == REPLICA_KIND_FILE && !found->draft && found->size >= MOUNT_LARGE_MIN;
+}
+
+/* Converts the number of a large file to its second node id (passthrough.h), and back. */
+static inline uint64_t mount_inodes_alias(uint64_t id)
+{
+    return id ^ (uint64_t)1 << 63;
+}
+enum { MOUNT_ID_FIRST = 1, MOUNT_ID_ALIAS = 2 };
+
 /* What has become of the names of an inode. */
 enum mount_standing {
     MOUNT_LINKED, /* The inode has a name, or may have one. */
@@ -141,6 +155,7 @@ struct mount_inode {
         uint64_t evictions;    /* UINT64_MAX: that was before the node restarted. */
     } paged;
     _Atomic bool was_filled; /* mount_pages_fill has been called. */
+    uint8_t cached_ids;      /* a bit for each node id that is open without passthrough */
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */
     unsigned writebacks;     /* that are under way (shared_pages.h) */
     int32_t copy; /* that the kernel reads then (passthrough.h); 0: the file comes through the node */

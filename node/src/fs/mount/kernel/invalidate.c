@@ -1,6 +1,7 @@
 /* One invalidation: a worker checks the known names of some inodes against a picture, and tells the kernel. */
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/notifier.h"
+#include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -68,12 +69,15 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     is_looked_up = inode->lookups > 0;
     has_writers = inode->writers > 0;
     growth = inode->growth;
+    const bool has_alias = passthrough_has_alias(mount, inode);
     if (!invalidation->is_ahead && mount->options.version.kind != REPLICA_VIEW_TAG)
         mount_inodes_ctime_relink(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_buffer_clear(&invalidation->names);
     mount_inodes_cached_names(&mount->inodes, inode, &invalidation->names);
     names = names_of(invalidation, &n);
+    if (has_alias)
+        (void)mount_session_expire(mount, mount_inodes_alias(inode->number));
     /* If the kernel does not have the inode yet, the reply that creates it is still under way. */
     if (!mount_session_expire(mount, inode->number) && is_looked_up && n > 0) {
         mount_notifier_add_barrier(&invalidation->notices, names[0].parent);

@@ -54,6 +54,8 @@ static void run_drop(struct node_job *job)
         due = atomic_load(&drop->inode->drops);
         const uint64_t began = mount_shared_pages_begin_drop(drop->mount);
         mount_notifier_add_inode(&notices, drop->inode->number, true);
+        if (drop->mount->options.read_only)
+            mount_notifier_add_inode(&notices, mount_inodes_alias(drop->inode->number), true);
         mount_session_notify(drop->mount, &notices);
         mount_shared_pages_end_drop(drop->mount, drop->inode, began);
     } while (atomic_fetch_sub(&drop->inode->drops, due) != due);

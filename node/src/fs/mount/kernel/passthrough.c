@@ -1,8 +1,11 @@
 /* libfuse 3.14 has no functions for passthrough, so this file amends its replies. */
 #include "fs/mount/kernel/passthrough.h"
 
+#include "fs/files/file_source.h"
+#include "fs/mount/calls/handles.h"
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
+#include "replica/contents_store.h"
 #include "replica/error.h"
 
 #include <string.h>
@@ -11,13 +14,18 @@
 #define MINOR       40 /* of the protocol that has it */
 #define STACK_DEPTH 1  /* the copies lie on a plain file system, not on overlayfs */
 
-/* The kernel cannot exchange the backing file of an open inode, so such a file could never grow (grow.h). */
+/* The kernel cannot exchange the backing file of an open inode, so only files that never grow can have one (grow.h). */
+static bool is_eligible(const struct node_mount_options *options, bool is_large)
+{
+    return options->read_only && !options->verifies && !options->shared &&
+           (options->follow == NODE_MOUNT_FOLLOW_OFF ||
+            (is_large && options->version.kind == REPLICA_VIEW_TAG));
+}
+
 void passthrough_offered(struct node_mount *mount, const struct wire_init_request *request)
 {
-    const bool offered = wire_offers(request, WIRE_PASSTHROUGH);
-    atomic_store(&mount->passes, offered && mount->options.read_only && !mount->options.verifies &&
-                                     !mount->options.shared &&
-                                     mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
+    atomic_store(&mount->passes,
+                 wire_offers(request, WIRE_PASSTHROUGH) && is_eligible(&mount->options, true));
 }
 
 void passthrough_accept(struct node_mount *mount, struct wire_init_reply *answer)
@@ -41,17 +49,72 @@ static int32_t register_copy(int fuse, int fd)
     return copy > 0 ? copy : REPLICA_E_REFUSED;
 }
 
-int32_t passthrough_open(struct node_mount *mount, struct node_file *file)
+static int32_t register_file(struct node_mount *mount, struct node_file *file)
 {
     int32_t copy;
     int fd;
-    if (!atomic_load(&mount->passes) || node_file_read_fd(file, &fd) != 0)
+    if (node_file_read_fd(file, &fd) != 0)
         return 0;
     copy = register_copy(fuse_session_fd(mount->session), fd);
     close(fd);
     if (copy == REPLICA_E_REFUSED)
         atomic_store(&mount->passes, false);
     return copy > 0 ? copy : 0;
+}
+
+bool passthrough_has_alias(const struct node_mount *mount, const struct mount_inode *inode)
+{
+    return mount_found_is_large(&inode->found) && is_eligible(&mount->options, true);
+}
+
+uint64_t passthrough_choose_id(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct node_file *file = NULL;
+    if (!atomic_load(&mount->passes))
+        return inode->number;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (passthrough_has_alias(mount, inode) && inode->cached_ids == MOUNT_ID_FIRST && inode->file != NULL) {
+        file = inode->file;
+        node_files_keep(file);
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    const bool is_whole = file != NULL && node_file_source_is_whole(file);
+    node_files_release(&file);
+    return is_whole ? mount_inodes_alias(inode->number) : inode->number;
+}
+
+/* Lock held. */
+static bool needs_copy(const struct node_mount *mount, const struct mount_inode *inode, uint8_t id_bit)
+{
+    return inode->copy == 0 && !(inode->cached_ids & id_bit) && atomic_load(&mount->passes) &&
+           (inode->found.draft || inode->found.size > REPLICA_CONTENTS_PACKED_MAX) &&
+           is_eligible(&mount->options, mount_found_is_large(&inode->found));
+}
+
+/* A copy is not used if damage was found during its registration, because repair.c would miss it. */
+int32_t passthrough_open(struct node_mount *mount, struct mount_inode *inode, uint64_t id)
+{
+    const uint8_t id_bit = id == inode->number ? MOUNT_ID_FIRST : MOUNT_ID_ALIAS;
+    const uint64_t damages = atomic_load(&mount->inodes.damages);
+    int32_t unused = 0;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (needs_copy(mount, inode, id_bit)) {
+        pthread_mutex_unlock(&mount->inodes.lock);
+        unused = register_file(mount, inode->file);
+        pthread_mutex_lock(&mount->inodes.lock);
+    }
+    if (needs_copy(mount, inode, id_bit) && damages == atomic_load(&mount->inodes.damages)) {
+        inode->copy = unused;
+        unused = 0;
+    }
+    if (inode->copy == 0)
+        inode->cached_ids |= id_bit;
+    const int32_t copy = inode->cached_ids & id_bit ? 0 : inode->copy;
+    if (copy != 0 || passthrough_has_alias(mount, inode))
+        mount_handles_save_modes(mount, inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    passthrough_close(mount, unused);
+    return copy;
 }
 
 /* 0: there is none. */

@@ -167,16 +167,24 @@ static void dispatch_request(struct node_mount *mount, const struct fuse_buf *re
         mount->is_initialized = true;
 }
 
+static void accept_flag(const struct node_mount *mount, struct wire_init_reply *answer, uint32_t flag2,
+                        bool is_wanted)
+{
+    if (is_wanted && wire_offers(&mount->saved.init.body, flag2)) {
+        answer->flags |= WIRE_INIT_EXT;
+        answer->flags2 |= flag2;
+    }
+}
+
 static void amend_init(struct node_mount *mount, const struct iovec *body)
 {
     struct wire_init_reply *answer = body->iov_base;
     mount->init = 0;
-    if (body->iov_len >= sizeof *answer)
+    if (body->iov_len >= sizeof *answer) {
         passthrough_accept(mount, answer);
-    if (body->iov_len >= sizeof *answer && mount->options.allows_idmap &&
-        wire_offers(&mount->saved.init.body, WIRE_ALLOW_IDMAP)) {
-        answer->flags |= WIRE_INIT_EXT;
-        answer->flags2 |= WIRE_ALLOW_IDMAP;
+        accept_flag(mount, answer, WIRE_ALLOW_IDMAP, mount->options.allows_idmap);
+        accept_flag(mount, answer, WIRE_DIRECT_IO_ALLOW_MMAP,
+                    mount->options.read_only && !mount->options.shared);
     }
     if (body->iov_len >= offsetof(struct wire_init_reply, max_background))
         answer->flags |= FUSE_PARALLEL_DIROPS | WIRE_HANDLE_KILLPRIV_V2;

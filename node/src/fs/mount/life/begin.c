@@ -38,6 +38,7 @@
 /* A mount that needs no quorum waits this long for the commit of leftovers to make progress. */
 #define LEFTOVERS_MS 5000
 
+#define PRELOAD    "preload:"
 #define OWNER_TEXT sizeof "4294967295"
 
 /* Labels */
@@ -50,7 +51,7 @@ static void write_owner(uint32_t owner, char ret_text[OWNER_TEXT])
         snprintf(ret_text, OWNER_TEXT, "%u", (unsigned)owner);
 }
 
-/* A cache time comes before the owners, as in "mount:1000ms:/data". Returns false if the label is too long. */
+/* A cache time or PRELOAD comes before the owners, as in "mount:1000ms:/data". Returns false if the label is too long. */
 static bool write_label(const struct node_mount *mount, char ret_label[REPLICA_VIEW_LABEL_MAX + 1])
 {
     const struct node_mount_options *options = &mount->options;
@@ -61,8 +62,9 @@ static bool write_label(const struct node_mount *mount, char ret_label[REPLICA_V
     write_owner(options->gid, gid);
     if (options->cache_time_ms != 0)
         snprintf(cache_time, sizeof cache_time, "%ums:", (unsigned)options->cache_time_ms);
-    return snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s%s%s%s%s%s", cache_time, uid,
-                    colon, gid, colon, mount->path) <= REPLICA_VIEW_LABEL_MAX;
+    return snprintf(ret_label, REPLICA_VIEW_LABEL_MAX + 1, NODE_MOUNT_LABEL "%s%s%s%s%s%s",
+                    options->preloads ? PRELOAD : cache_time, uid, colon, gid, colon,
+                    mount->path) <= REPLICA_VIEW_LABEL_MAX;
 }
 
 /* label: of a mount. Returns 0 if it has no cache time. */
@@ -72,6 +74,11 @@ static uint32_t cache_time_of(const char *label)
     const unsigned long ms = strtoul(label + strlen(NODE_MOUNT_LABEL), &end, 10);
     return strncmp(end, "ms:", 3) == 0 && ms <= (unsigned long)MOUNT_WORDS_CACHE_TIME_MS_MAX ? (uint32_t)ms
                                                                                              : 0;
+}
+
+static bool says_preload(const char *label)
+{
+    return strncmp(label, NODE_MOUNT_LABEL PRELOAD, strlen(NODE_MOUNT_LABEL PRELOAD)) == 0;
 }
 
 /* Moves *at behind a number, or nothing, and a colon. */
@@ -94,7 +101,7 @@ const char *mount_begin_read_label(const char *label, uint32_t *ret_uid, uint32_
     *ret_uid = *ret_gid = NODE_MOUNT_OWNER_ANY;
     if (strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) != 0)
         return NULL;
-    if (cache_time_of(label) != 0)
+    if (cache_time_of(label) != 0 || says_preload(label))
         at += strcspn(at, ":") + 1;
     if (*at != '/' && (!read_owner(&at, ret_uid) || !read_owner(&at, ret_gid)))
         return NULL;
@@ -426,7 +433,8 @@ static void begin_view(struct node_mount *mount)
     assert(!mount->is_lent);
     if (!write_label(mount, label)) {
         snprintf(mount->message, sizeof mount->message,
-                 "%s: the path is too long for a mount with both an owner and a cache time", mount->path);
+                 "%s: the path is too long for a mount with both an owner and a cache time or preload",
+                 mount->path);
         fail(mount, REPLICA_E_INVALID);
     } else if (info == NULL) {
         open_view(mount);
@@ -541,6 +549,7 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
                    flags_of(&mount->options) == flags_of(&own) && mount->options.uid == own.uid &&
                    mount->options.gid == own.gid && mount->options.user == own.user &&
                    mount->options.cache_time_ms == own.cache_time_ms &&
+                   mount->options.preloads == own.preloads &&
                    strcmp(mount->options.version.text, own.version.text) == 0 &&
                    replica_view_sub_matches(view, own.sub)
                ? mount
@@ -641,6 +650,7 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view_inf
                                          .fd = -1};
     struct node_mount *mount;
     (void)mount_begin_read_label(info->options.label, &options.uid, &options.gid);
+    options.preloads = options.read_only && !options.shared && says_preload(info->options.label);
     options.cache_time_ms = options.shared ? cache_time_of(info->options.label) : 0;
     mount = mounts_add_new(mounts, &options);
     if (mount == NULL) {

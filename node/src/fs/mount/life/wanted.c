@@ -152,6 +152,7 @@ static void directory_found(struct node_job *job)
                                          .follow = words->follow,
                                          .read_only = words->read_only,
                                          .verifies = words->verifies,
+                                         .preloads = words->preloads,
                                          .shared = words->shared,
                                          .cache_time_ms = words->cache_time_ms,
                                          .read_timeout_ms = words->timeout_ms,

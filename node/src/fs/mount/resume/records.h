@@ -22,6 +22,7 @@ enum mount_record_kind {
     RECORD_CLOSE = 21,     /* uint64 handle */
     RECORD_SOURCE = 22,    /* record_source, inline bytes */
     RECORD_POSITION = 23,  /* uint64 handle, then a position as handles.h describes it */
+    RECORD_MODES = 24,     /* record_modes, after a RECORD_SOURCE that does not imply them */
     RECORD_LOCK = 30,      /* record_lock, for mount_locks_set */
     RECORD_FLUSH = 31,     /* record_lock, for mount_locks_flush */
     RECORD_RELEASE = 32,   /* record_lock, for mount_locks_release */
@@ -39,16 +40,18 @@ enum mount_record_kind {
     RECORD_PUBLISHED = 61, /* uint64 inode, which has no uncommitted writes any more */
 };
 
-enum record_foreign_flag {
+enum record_mount_flag {
     RECORD_IS_FOREIGN = 1,   /* Another process has mounted it, and unmounts it. */
-    RECORD_GROUP_WRITES = 2, /* Release 0.3 ignores it. */
+    RECORD_GROUP_WRITES = 2, /* Release 0.3 ignores this flag and the later ones. */
+    RECORD_PRELOADS = 4,
+    RECORD_MAPS_DIRECT = 8, /* The answer to INIT accepts WIRE_DIRECT_IO_ALLOW_MMAP, if it is offered. */
 };
 
 struct record_mount {
     uint64_t client, setting;
     uint32_t uid, gid, user;
     uint8_t follow, is_read_only, is_manual, has_no_links, is_lent;
-    uint8_t foreign; /* enum record_foreign_flag; 0 if the node has mounted it */
+    uint8_t flags; /* enum record_mount_flag */
     uint8_t verifies;
     uint8_t is_shared;
     uint32_t read_timeout_ms; /* Release 0.2 has left these bytes zero. */
@@ -106,6 +109,11 @@ struct record_source {
     struct replica_content_id content;
     uint32_t blob_kind;
     int32_t backing_id; /* passthrough.h */
+};
+
+/* Release 0.3 knows no aliases, and refuses a journal with this record. */
+struct record_modes {
+    uint64_t inode, cached_ids;
 };
 
 struct record_lock {

@@ -50,9 +50,11 @@
 static void save_mount(struct node_mount *mount)
 {
     const struct node_mount_options *options = &mount->options;
-    struct record_mount record = {0};
+    struct record_mount record = {.flags =
+                                      (uint8_t)((options->preloads ? RECORD_PRELOADS : 0) |
+                                                (mount->saved.lacks_direct_mmap ? 0 : RECORD_MAPS_DIRECT))};
     if (options->fd >= 0 && !mount->is_displaced)
-        record.foreign = options->group_writes ? RECORD_IS_FOREIGN | RECORD_GROUP_WRITES : RECORD_IS_FOREIGN;
+        record.flags |= options->group_writes ? RECORD_IS_FOREIGN | RECORD_GROUP_WRITES : RECORD_IS_FOREIGN;
     MOUNT_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));
@@ -247,9 +249,11 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
         !take_text(from, mount->path, sizeof mount->path))
         return REPLICA_E_CORRUPT;
     MOUNT_FIELDS(RECORD_RESTORE)
-    mount->origin.timeout_ms = options->read_timeout_ms;
-    mount->saved.is_foreign = record.foreign & RECORD_IS_FOREIGN;
-    options->group_writes = record.foreign & RECORD_GROUP_WRITES;
+    mount->origin.timeout_ms = mounts_read_timeout_ms(mount);
+    mount->saved.is_foreign = record.flags & RECORD_IS_FOREIGN;
+    options->group_writes = record.flags & RECORD_GROUP_WRITES;
+    options->preloads = record.flags & RECORD_PRELOADS;
+    mount->saved.lacks_direct_mmap = !(record.flags & RECORD_MAPS_DIRECT);
     return 0;
 }
 
@@ -318,6 +322,7 @@ static int restore_record(struct restoring *restoring, struct mount_record *reco
     case RECORD_OPEN:
     case RECORD_CLOSE:
     case RECORD_SOURCE:
+    case RECORD_MODES:
     case RECORD_POSITION:
         return mount_handles_restore(mount, record);
     case RECORD_LOCK:

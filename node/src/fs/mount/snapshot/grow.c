@@ -195,7 +195,8 @@ static int find_longer(struct node_mount *mount, struct candidate *candidate, st
     if (candidate->bytes.kind == REPLICA_BLOB_DRAFT ||
         hash_of(mount, &candidate->bytes) == hash_of(mount, &tail->bytes))
         return REPLICA_E_EXISTS;
-    if (candidate->bytes.size <= tail->bytes.size)
+    if (candidate->bytes.size <= tail->bytes.size ||
+        (mount->options.version.kind == REPLICA_VIEW_TAG && tail->bytes.size >= MOUNT_LARGE_MIN))
         return REPLICA_E_MISMATCH;
     return node_files_open(node_get_files(mount->node), &mount->origin, &version->entry,
                            &candidate->fetching.file);

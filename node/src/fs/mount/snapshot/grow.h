@@ -12,6 +12,8 @@
  * A file that is opened during a reload, or whose proof needs data that does not arrive in time, misses the move, and its
  * name gets a new inode. The tail remembers the path, so the old inode still grows with the next reload.
  *
+ * A large file in a tag never grows, so that it can have passthrough.
+ *
  * Loop only, unless a comment says otherwise. */
 #ifndef NODE_MOUNT_GROW_H
 #define NODE_MOUNT_GROW_H

@@ -209,9 +209,9 @@ static int create(struct cli *cli, const struct target *target, int fd)
         field_text("volume", target->volume), field_text("path", target->path),
         field_text("sub", target->sub), field_text("follow", mount_words_follow_name(target->follow)),
         field_text("commit", commit != NULL ? commit : "auto"), field_bool("read_only", is_read_only(cli)),
-        field_bool("verify", cli_flag(cli, "verify")), field_bool("shared", cli_flag(cli, "shared")),
-        field_uint("cache_time_ms", target->cache_time_ms), owner_field(cli, "uid"), owner_field(cli, "gid"),
-        field_if(fd >= 0, field_uint("fd", 0)));
+        field_bool("preload", cli_flag(cli, "preload")), field_bool("verify", cli_flag(cli, "verify")),
+        field_bool("shared", cli_flag(cli, "shared")), field_uint("cache_time_ms", target->cache_time_ms),
+        owner_field(cli, "uid"), owner_field(cli, "gid"), field_if(fd >= 0, field_uint("fd", 0)));
     int error;
     cli_patience_begin(cli);
     error = cli_call_bare(cli->remora, "mount.create", params, fd, &result);

@@ -62,6 +62,7 @@ static void read_row(const struct cli_value *mount, struct row *row)
     snprintf(cache_time, sizeof cache_time, "cache-time=%gs", (double)cache_time_ms / 1000);
     append(row->cells[MODE], ", ", cache_time_ms != 0 ? cache_time : "");
     append(row->cells[MODE], ", ", cli_value_bool(mount, "verify") ? "verify" : "");
+    append(row->cells[MODE], ", ", cli_value_bool(mount, "preload") ? "preload" : "");
     read_follow(mount, row->cells[FOLLOW]);
     snprintf(row->cells[UNCOMMITTED], CELL_TEXT, "%llu",
              cli_value_number(mount, "dirty") + cli_value_number(mount, "committing"));

@@ -155,6 +155,7 @@ static int serve(void *context, size_t at, int fd, bool is_alone)
                                                                 : 0;
     const struct field *params =
         FIELDS(field_uint("read_timeout_ms", timeout_ms), field_bool("verify", place->words.verifies),
+               field_bool("preload", place->words.preloads),
                field_text("follow", mount_words_follow_name(place->words.follow)),
                field_id("view", place->view.id), field_text("path", place->place.path), field_uint("fd", 0),
                field_if(place->words.shared, field_bool("shared", true)),

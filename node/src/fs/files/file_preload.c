@@ -1,0 +1,137 @@
+#include "fs/files/file_preload.h"
+
+#include "fs/files/file_source.h"
+#include "fs/files/files_internal.h"
+#include "fs/files/prefetch.h"
+#include "gossip/siblings.h"
+#include "replica/contents_buffer.h"
+
+#include <stdlib.h>
+
+#define SIBLINGS_MAX 256
+#define AHEAD_MAX    32 /* shards in flight for all programs; further ones wait for their open */
+
+struct shard {
+    struct replica_link link;
+    struct node_files *files;
+    struct replica_content_id content;
+    uint64_t request;
+};
+
+/* Sets preloading->next, and returns the size of all shards. */
+static uint64_t find_shards(struct node_file_preloading *preloading, const struct replica_content_id *content)
+{
+    const struct node_file *file = preloading->file;
+    struct gossip_swarm_sibling siblings[SIBLINGS_MAX];
+    const size_t n = gossip_siblings_list(node_get_peer(file->files->node), &file->origin.volume, content,
+                                          siblings, SIBLINGS_MAX);
+    uint64_t bytes = content->length;
+    size_t at = 0;
+    while (at < n && !replica_content_id_equal(&siblings[at].content, content))
+        at++;
+    for (size_t i = 0; i < n && at < n; i++) {
+        if (i == at || siblings[i].pattern != siblings[at].pattern)
+            continue;
+        bytes += siblings[i].content.length;
+        if (i > at && preloading->next_n < NODE_FILE_PRELOAD_AHEAD)
+            preloading->next[preloading->next_n++] = siblings[i].content;
+    }
+    return bytes;
+}
+
+static bool is_disk_slow(const struct node_files *files)
+{
+    return replica_contents_buffer_status(files->contents).is_bottleneck;
+}
+
+/* The next shards */
+
+static void on_shard(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    struct shard *shard = context;
+    (void)code; /* The shard's own open tries again. */
+    (void)result;
+    (void)n;
+    if (!final && !is_disk_slow(shard->files))
+        return;
+    if (!final)
+        node_request_cancel(shard->files->node, shard->request);
+    replica_list_remove(&shard->files->shards, &shard->link);
+    free(shard);
+}
+
+static void prefetch_shard(struct node_file *file, const struct replica_content_id *content)
+{
+    struct node_files *files = file->files;
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_FETCH, .volume = file->origin.volume, .content = *content, .is_prefetch = true};
+    if (files->prefetch == NULL || files->shards.n == AHEAD_MAX ||
+        replica_contents_state(files->contents, content) >= REPLICA_CONTENTS_FILLED)
+        return;
+    REPLICA_LIST_EACH (struct shard, other, &files->shards, link)
+        if (replica_content_id_equal(&other->content, content))
+            return;
+    struct shard *shard = malloc(sizeof *shard);
+    if (shard == NULL)
+        return;
+    *shard = (struct shard){.files = files, .content = *content};
+    replica_list_append(&files->shards, &shard->link);
+    shard->request = node_request(files->node, &request, on_shard, shard);
+}
+
+void file_preload_close(struct node_files *files)
+{
+    REPLICA_LIST_EACH (struct shard, shard, &files->shards, link)
+        free(shard);
+}
+
+/* The file itself */
+
+static void on_fetched(struct node_file_fetching *fetching, int code)
+{
+    struct node_file_preloading *preloading = fetching->context;
+    for (size_t i = 0; code == 0 && i < preloading->next_n; i++)
+        prefetch_shard(preloading->file, &preloading->next[i]);
+    preloading->done(preloading->context);
+}
+
+static bool gives_up(struct node_file_fetching *fetching)
+{
+    struct node_file_preloading *preloading = fetching->context;
+    return is_disk_slow(fetching->file->files) || file_fetch_lacks_space(fetching) ||
+           preloading->is_abandoned(preloading->context);
+}
+
+/* A file that is open with passthrough cannot be evicted, so the first shards of a model that exceeds the cache would leave no
+ * space for the others. */
+static void begin_preload(void *context)
+{
+    struct node_file_preloading *preloading = context;
+    struct node_file *file = preloading->file;
+    struct replica_content_id content;
+    preloading->fetching = (struct node_file_fetching){.file = file,
+                                                       .n = UINT64_MAX,
+                                                       .keeps = true,
+                                                       .timeout_ms = file->origin.timeout_ms,
+                                                       .done = on_fetched,
+                                                       .is_abandoned = gives_up,
+                                                       .context = preloading};
+    if (!files_content(file, &content) || is_disk_slow(file->files) ||
+        find_shards(preloading, &content) > prefetch_capacity(file->files->node))
+        preloading->done(preloading->context);
+    else if (!preloading->needs_descriptor && node_file_source_is_local(file))
+        on_fetched(&preloading->fetching, 0);
+    else
+        node_file_fetch(&preloading->fetching);
+}
+
+void node_file_preload(struct node_file_preloading *preloading)
+{
+    preloading->post = (struct node_post){.call = begin_preload, .context = preloading};
+    node_loop_post(preloading->file->files->loop, &preloading->post);
+}
+
+void node_file_preload_end(struct node_file_preloading *preloading)
+{
+    node_file_fetch_end(&preloading->fetching);
+}

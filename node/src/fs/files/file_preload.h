@@ -1,0 +1,32 @@
+/* file_preload: fetches a whole file before a program reads it, and then the next shards while the program is busy.
+ *
+ * The *shards* of a file are the large files of its directory whose names differ from its own only in their digits. A preload
+ * only saves time, so it has no errors. It gives up if the shards do not fit into the cache together, or if the disk is slower
+ * than the network. */
+#ifndef NODE_FILE_PRELOAD_H
+#define NODE_FILE_PRELOAD_H
+
+#include "fs/files/files.h"
+
+#define NODE_FILE_PRELOAD_AHEAD 2 /* shards; the second one keeps the link busy while the first one ends */
+
+/* Starts zeroed, apart from the caller's fields. It is borrowed until node_file_preload_end, and its file until `done`. */
+struct node_file_preloading {
+    struct node_file *file;
+    bool needs_descriptor;               /* The file is made ready for node_file_read_fd. */
+    void (*done)(void *context);         /* Called once, on the loop. */
+    bool (*is_abandoned)(void *context); /* Polled on the loop. */
+    void *context;
+    /* private */
+    struct node_post post;
+    struct node_file_fetching fetching;
+    struct replica_content_id next[NODE_FILE_PRELOAD_AHEAD];
+    size_t next_n;
+};
+
+/* Any thread. */
+void node_file_preload(struct node_file_preloading *preloading);
+/* Loop only, during or after `done`. The file's data is not evicted before this call. */
+void node_file_preload_end(struct node_file_preloading *preloading);
+
+#endif

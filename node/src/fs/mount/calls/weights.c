@@ -1,0 +1,112 @@
+#include "fs/mount/calls/weights.h"
+
+#include "fs/files/file_preload.h"
+#include "fs/files/file_source.h"
+#include "fs/mount/calls/opened.h"
+#include "fs/mount/kernel/interrupt.h"
+#include "fs/mount/kernel/session.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+/* Direct I/O makes reads of 8 KiB three times as costly, and an open does not tell how the program will read. The loaders of
+ * these formats read whole tensors, or map the file. */
+static const char *const MODEL_FILES[] = {
+    "*.safetensors", "*.gguf", "*.pt", "*.pth", "*.ckpt", "*.distcp", "*pytorch_model*.bin"};
+
+/* Each mmap of a direct descriptor drops the inode's pages (fuse_file_mmap in fs/fuse/file.c), so only a sole open gets one. */
+bool mount_weights_bypass_cache(struct node_mount *mount, struct mount_inode *inode)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    if (!mount->options.read_only || mount->options.shared || mount->options.verifies)
+        return false;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool may_bypass = mount_found_is_large(&inode->found) && inode->opens == 1 &&
+                            !mount->saved.lacks_direct_mmap &&
+                            wire_offers(&mount->saved.init.body, WIRE_DIRECT_IO_ALLOW_MMAP);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (!may_bypass || node_file_source_is_local(inode->file) ||
+        mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
+        return false;
+    for (size_t i = 0; i < sizeof MODEL_FILES / sizeof MODEL_FILES[0]; i++)
+        if (fnmatch(MODEL_FILES[i], path.text, 0) == 0)
+            return true;
+    return false;
+}
+
+struct waiting_open {
+    struct node_job job;
+    struct node_file_preloading preloading;
+    struct node_mount *mount;  /* kept */
+    struct mount_inode *inode; /* held by the handle */
+    fuse_req_t req;            /* NULL: it has been answered */
+    uint64_t id;
+    struct fuse_file_info info;
+    struct mount_interrupt interrupt;
+};
+
+/* If the session is being left to the next node, that node gets the open again. */
+static void run_reply(struct node_job *job)
+{
+    struct waiting_open *open = (struct waiting_open *)job;
+    if (!mount_session_enter(open->mount))
+        return;
+    mount_file_finish_open(open->req, open->inode, open->id, &open->info);
+    open->req = NULL;
+    mount_session_leave(open->mount);
+}
+
+static void free_open(struct node_job *job)
+{
+    struct waiting_open *open = (struct waiting_open *)job;
+    if (open->req != NULL)
+        fuse_reply_none(open->req);
+    node_file_preload_end(&open->preloading);
+    mounts_let_go(open->mount);
+    free(open);
+}
+
+static void on_preloaded(void *context)
+{
+    struct waiting_open *open = context;
+    struct node_workers *movers = node_get_movers(open->mount->node);
+    if (movers != NULL)
+        node_workers_submit(movers, &open->job);
+    else
+        free_open(&open->job);
+}
+
+static bool is_abandoned(void *context)
+{
+    struct waiting_open *open = context;
+    return atomic_load(&open->mount->is_closed) || mount_interrupt_poll(&open->interrupt, open->req);
+}
+
+bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t id,
+                           const struct fuse_file_info *info)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    if (!mount->options.preloads)
+        return false;
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool waits = mount_found_is_large(&inode->found) && inode->copy == 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    struct waiting_open *open = waits ? malloc(sizeof *open) : NULL;
+    if (open == NULL)
+        return false;
+    *open = (struct waiting_open){.job = {.run = run_reply, .done = free_open},
+                                  .preloading = {.file = inode->file,
+                                                 .needs_descriptor = atomic_load(&mount->passes),
+                                                 .done = on_preloaded,
+                                                 .is_abandoned = is_abandoned,
+                                                 .context = open},
+                                  .mount = mount,
+                                  .inode = inode,
+                                  .req = req,
+                                  .id = id,
+                                  .info = *info};
+    mounts_keep(mount);
+    node_file_preload(&open->preloading);
+    return true;
+}

@@ -1,0 +1,17 @@
+/* weights: how a read-only mount opens a large file that is not local yet, so that its data is cached only once.
+ *
+ * With the option `preload`, the open waits until the file is local, and can then have passthrough. Otherwise the reads of a
+ * model file bypass the mount's page cache. Both functions take an inode that has a handle for the open. */
+#ifndef NODE_MOUNT_WEIGHTS_H
+#define NODE_MOUNT_WEIGHTS_H
+
+#include "fs/mount/inside.h"
+
+/* Returns true if it calls mount_file_finish_open later. It does so after a failure or an interrupt too, because the file can
+ * still be read on demand. info is copied. */
+bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t id,
+                           const struct fuse_file_info *info);
+/* Whether an open without passthrough gets FOPEN_DIRECT_IO. */
+bool mount_weights_bypass_cache(struct node_mount *mount, struct mount_inode *inode);
+
+#endif

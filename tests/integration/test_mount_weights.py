@@ -1,0 +1,211 @@
+"""Large files in read-only mounts: passthrough beside deploys and cold descriptors, preloading, and direct I/O."""
+import concurrent.futures
+import contextlib
+import ctypes
+import fcntl
+import json
+import mmap
+import os
+import signal
+import subprocess
+import sys
+import unittest
+
+import remora
+from restarts import KERNEL
+from test_mount import FUSE, mounted
+from test_mount_waits import paused, read
+
+MIB = 1 << 20
+LARGE = 16 * MIB
+SHARDS = [f"model-{i}.safetensors" for i in range(4)]
+needs_passthrough = unittest.skipIf(KERNEL < (6, 9), "passthrough needs Linux 6.9")
+
+
+def cached_pages(fd):
+    """Counts the file's pages in the mount's own page cache, with cachestat(2)."""
+    counts = (ctypes.c_uint64 * 5)()
+    assert ctypes.CDLL(None).syscall(451, fd, (ctypes.c_uint64 * 2)(), counts, 0) == 0
+    return counts[0]
+
+
+@unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
+class Case(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(remora.Cluster(1))
+        cls.voter = cls.cluster[1]
+        cls.voter.cli("volume", "create", "v")
+        cls.data = {name: os.urandom(LARGE) for name in [*SHARDS, "table"]}
+        for name, data in cls.data.items():
+            cls.voter.cli("put", "v", "-", name, input=data)
+        cls.voter.cli("tag", "v", "live")
+        cls.caches = 0
+
+    def mount(self, *options, volume="v@live", settings=()):
+        type(self).caches += 1
+        self.cache = self.cluster.add(f"cache{self.caches}", *settings).start()
+        self.addCleanup(self.cache.kill)
+        self.cache.wait_cluster()
+        self.top = self.enterContext(mounted(self.cache, volume, *options))
+
+    def open(self, name):
+        return self.enterContext(open(os.path.join(self.top, name), "rb", buffering=0))
+
+    def restart(self, number=signal.SIGKILL):
+        self.cache.process.send_signal(number)
+        self.cache.process.wait()
+        self.cache.start()
+
+    def is_local(self, name):
+        with self.cache.api() as api:
+            return api.call("fs.stat", view=api.view("v"), path=name)["complete"]
+
+    def has_passthrough(self, file, data):
+        """Without passthrough, a mapping always fills the mount's page cache."""
+        with mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as mapped:
+            self.assertTrue(mapped[:] == data)
+            return cached_pages(file.fileno()) == 0
+
+
+@needs_passthrough
+class Passthrough(Case):
+    def test_in_a_followed_tag_a_large_file_has_passthrough_and_a_smaller_one_grows(self):
+        def deploy(tail):
+            for name, data in files.items():
+                self.voter.cli("put", "-f", "logs", "-", name, input=data + tail)
+            self.voter.cli("tag", "logs", "live", "--force", "--wait")
+
+        files = {"large": self.data["table"], "smaller": self.data[SHARDS[0]][1:]}
+        self.voter.cli("volume", "create", "logs")
+        deploy(b"")
+        self.mount("--follow=warm", volume="logs@live")
+        self.cache.cli("warm", "logs", "--wait")
+        latest = self.enterContext(mounted(self.cache, "logs", "--follow", "--read-only", name="latest"))
+        large, smaller, log = self.open("large"), self.open("smaller"), self.open(f"{latest}/large")
+        self.assertTrue(self.has_passthrough(large, files["large"]))
+        deploy(b"more")
+        for file, size in (smaller, LARGE - 1), (log, LARGE):
+            remora.wait_for("the file grows", lambda: os.pread(file.fileno(), 9, size) == b"more")
+        self.assertEqual(os.fstat(large.fileno()).st_size, LARGE)
+        self.assertFalse(os.path.sameopenfile(large.fileno(), self.open("large").fileno()))
+        self.assertTrue(read(f"{self.top}/large") == files["large"] + b"more")
+
+    def test_later_opens_have_passthrough_beside_a_cold_descriptor(self):
+        self.mount("--follow")
+        data, pairs = self.data["table"], []
+        for name, cold in [(name, self.open(name)) for name in ("table", "@current/table")]:
+            fcntl.flock(cold, fcntl.LOCK_EX)
+            self.assertFalse(self.has_passthrough(cold, data))
+            pairs.append((name, cold))
+        self.cache.cli("warm", "v", "table", "--wait")
+        for restarts in False, True:
+            if restarts:
+                self.restart()
+            for name, cold in pairs:
+                later = self.open(name)
+                self.assertTrue(self.has_passthrough(later, data))
+                self.assertEqual(os.fstat(later.fileno()), os.fstat(cold.fileno()))
+                self.assertRaises(BlockingIOError, fcntl.flock, later, fcntl.LOCK_SH | fcntl.LOCK_NB)
+                self.assertFalse(self.has_passthrough(self.open(f"/proc/self/fd/{cold.fileno()}"), data))
+
+    def test_both_ids_of_a_file_open_in_any_order_and_state(self):
+        """O_PATH descriptors, like bind mounts, reach an inode without a lookup."""
+        def reopen(file):
+            fd = os.open(f"/proc/self/fd/{file.fileno()}", os.O_PATH)
+            self.addCleanup(os.close, fd)
+            return f"/proc/self/fd/{fd}"
+
+        self.mount()
+        with self.open("table") as cold:
+            self.cache.cli("warm", "v", "table", "--wait")
+            with self.open("table") as later:
+                paths = [reopen(cold), reopen(later)]
+        for first, second in paths, paths[::-1]:
+            remora.wait_for("the eviction", lambda: self.cache.cli("evict", "v", check=None) and not self.is_local("table"))
+            with self.open(first):
+                self.cache.cli("warm", "v", "table", "--wait")
+                with self.open(second) as other, self.open(first) as same:
+                    self.assertEqual([self.has_passthrough(file, self.data["table"]) for file in (other, same)], [True, False])
+
+    def test_cold_reads_of_a_model_file_bypass_the_page_cache(self):
+        self.mount()
+        for name, bypasses in (SHARDS[0], True), ("table", False):
+            file = self.open(name)
+            self.assertTrue(os.pread(file.fileno(), 3 * MIB, MIB + 7) == self.data[name][MIB + 7:][:3 * MIB])
+            self.assertTrue(file.read() == self.data[name])
+            self.assertEqual(cached_pages(file.fileno()) == 0, bypasses)
+            self.assertFalse(self.has_passthrough(file, self.data[name]))
+
+
+class Preload(Case):
+    @contextlib.contextmanager
+    def waiting_open(self):
+        """Yields a program that waits in its open, while the only source is paused."""
+        program = "import os, sys; print(flush=True); os.open(sys.argv[1], os.O_RDONLY); print('open', flush=True); input()"
+        os.stat(f"{self.top}/table")
+        with paused(self.voter):
+            process = self.enterContext(subprocess.Popen([sys.executable, "-c", program, f"{self.top}/table"], stdin=subprocess.PIPE,
+                                                         stdout=subprocess.PIPE, stderr=subprocess.DEVNULL))
+            self.addCleanup(process.kill)
+            process.stdout.readline()
+            remora.wait_for("the open waits", lambda: read(f"/proc/{process.pid}/wchan") == b"request_wait_answer")
+            yield process
+
+    def preloads(self, *prefix):
+        return [mount["preload"] for mount in json.loads(self.cache.cli(*prefix, "mounts", "--json").stdout)["mounts"]]
+
+    @needs_passthrough
+    def test_all_ranks_get_passthrough_and_the_next_shards_arrive(self):
+        self.mount("--preload", "--follow")
+        with concurrent.futures.ThreadPoolExecutor(4) as ranks:
+            for file in ranks.map(self.open, [f"@current/{SHARDS[0]}"] * 4):
+                self.assertTrue(self.has_passthrough(file, self.data[SHARDS[0]]))
+        remora.wait_for("two more shards", lambda: all(map(self.is_local, SHARDS[:3])))
+        self.assertFalse(self.is_local(SHARDS[3]))
+        self.open(SHARDS[2])
+        remora.wait_for("the last shard", lambda: self.is_local(SHARDS[3]))
+        self.assertFalse(self.is_local("table"))
+
+    def test_a_model_that_exceeds_the_cache_is_read_on_demand(self):
+        self.mount("--preload", settings=("--cache-size", "64M"))
+        files = [self.open(name) for name in SHARDS]
+        self.assertFalse(any(map(self.is_local, SHARDS)))
+        self.assertTrue([file.read() for file in files] == [self.data[name] for name in SHARDS])
+
+    def test_a_signal_ends_the_wait(self):
+        self.mount("--preload")
+        for number in signal.SIGKILL, signal.SIGINT:
+            with self.waiting_open() as process:
+                process.send_signal(number)
+                self.assertEqual(process.wait(remora.READY_S), -number)
+
+    def test_the_open_succeeds_after_the_timeout(self):
+        self.mount("--preload", "--timeout", str(2 * remora.SLOW))
+        os.stat(f"{self.top}/table")
+        with paused(self.voter):
+            self.open("table")
+
+    @needs_passthrough
+    def test_a_waiting_open_outlasts_restarts(self):
+        self.mount("--preload", settings=("--keep-mounts",))
+        with self.waiting_open() as process:
+            self.restart(signal.SIGTERM)
+            self.restart()
+        self.assertEqual(process.stdout.readline(), b"open\n")
+        self.assertTrue(self.has_passthrough(self.open(f"/proc/{process.pid}/fd/3"), self.data["table"]))
+
+    def test_every_way_to_mount_has_the_option_and_keeps_it(self):
+        other = os.path.join(self.cluster.directory, "other")
+        self.mount("--preload", "--uid", "7", settings=("--mount", f"v:{other}:ro:preload"))
+        self.restart(signal.SIGTERM)
+        remora.wait_for("both mounts are made again", lambda: self.preloads() == [True] * 2)
+        self.assertEqual(os.stat(self.top).st_uid, 7)
+        self.cache.cli("umount", other)
+        self.assertEqual(self.preloads("run", "-v", f"v@live:{other}:preload", "--", remora.REMORA), [True] * 2)
+        for command in ["mount", "v", other, "--preload"], ["run", "-v", f"v:{other}:ro:shared:preload", "true"]:
+            self.assertIn(b"preload needs a read-only mount", self.cache.cli(*command, check=2).stderr)
+
+
+if __name__ == "__main__":
+    unittest.main()

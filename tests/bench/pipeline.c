@@ -6,7 +6,8 @@
  * Each target file gets CONNECTIONS loopback TCP connections, with a thread at each end. A sender takes the next 16 chunks
  * of 1 MiB, and reads, encrypts (AES-256-GCM) and sends each. A receiver decrypts a chunk, hashes it with the same SHA-256
  * code as the node, writes it, and starts its writeback. The targets are synced at the end. With --copy, one thread
- * for each connection reads, hashes and writes, as a node does when it stores a local file. */
+ * for each connection reads, hashes and writes, as a node does when it stores a local file. The program prints the
+ * CPU seconds of its senders. */
 #include "replica/merkle.h"
 
 #include <arpa/inet.h>
@@ -20,6 +21,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <time.h>
 #include <unistd.h>
 
 #define RECORD_SIZE ((size_t)256 << 10) /* as on the bulk channel */
@@ -44,6 +46,7 @@ struct end {
 };
 
 static bool copies;
+static _Atomic uint64_t senders_ns; /* their CPU time */
 
 static void check(bool ok, const char *what)
 {
@@ -121,6 +124,9 @@ static void *run_sender(void *context)
         for (uint32_t index = first; index < first + RUN_CHUNKS && index < chunks; index++)
             send_chunk(end, index);
     close(end->socket);
+    struct timespec spent;
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &spent);
+    senders_ns += (uint64_t)(spent.tv_sec * 1000000000 + spent.tv_nsec);
     return NULL;
 }
 
@@ -206,6 +212,7 @@ int main(int argc, char **argv)
         check(targets[i].written == targets[i].length, "the transfer");
         check(fsync(targets[i].fd) == 0, "fsync");
     }
+    printf("%.6f\n", (double)senders_ns / 1e9);
     free(ends);
     free(targets);
     return 0;

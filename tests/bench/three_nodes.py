@@ -22,8 +22,8 @@ IDLE_PERCENT = 0.2
 
 
 def program(name, *arguments):
-    """One of tests/bench/*.c."""
-    subprocess.run([os.path.join(PROGRAMS, name), *map(str, arguments)], check=True)
+    """One of tests/bench/*.c. Returns its output."""
+    return subprocess.check_output([os.path.join(PROGRAMS, name), *map(str, arguments)])
 
 
 @contextlib.contextmanager

@@ -180,6 +180,7 @@ class Preload(Case):
                 process.send_signal(number)
                 self.assertEqual(process.wait(remora.READY_S), -number)
 
+    @remora.full("it waits for a timeout")
     def test_the_open_succeeds_after_the_timeout(self):
         self.mount("--preload", "--timeout", str(2 * remora.SLOW))
         os.stat(f"{self.top}/table")
@@ -205,6 +206,32 @@ class Preload(Case):
         self.assertEqual(self.preloads("run", "-v", f"v@live:{other}:preload", "--", remora.REMORA), [True] * 2)
         for command in ["mount", "v", other, "--preload"], ["run", "-v", f"v:{other}:ro:shared:preload", "true"]:
             self.assertIn(b"preload needs a read-only mount", self.cache.cli(*command, check=2).stderr)
+
+
+class Reopening(Case):
+    """A read-only mount opens a file again without a lookup in its view."""
+
+    def test_a_cached_file_follows_a_reload_and_a_purge(self):
+        def opens(name):
+            with contextlib.suppress(OSError), self.open(name):
+                return True
+
+        self.voter.cli("volume", "create", "small")
+        for name in "changed", "purged", "kept":
+            self.voter.cli("put", "small", "-", name, input=name.encode() * 1000)
+        self.voter.cli("tag", "small", "live")
+        self.mount(volume="small@live")
+        release = os.readlink(f"{self.top}/@current")
+        self.assertEqual(read(f"{self.top}/changed"), b"changed" * 1000)
+        self.voter.cli("put", "-f", "small", "-", "changed", input=b"new" * 1000)
+        self.voter.cli("tag", "small", "live", "--force")
+        self.cache.cli("reload", self.top)
+        self.assertEqual(read(f"{self.top}/changed"), b"new" * 1000)
+        names = ["purged", f"{release}/purged"]
+        self.assertTrue(all(read(f"{self.top}/{name}") for name in names * 2))
+        self.voter.cli("purge", "small", "purged", "--force", "--timeout", str(120 * remora.SLOW))
+        self.assertTrue(opens("kept"))
+        self.assertFalse(any(map(opens, names)))
 
 
 if __name__ == "__main__":

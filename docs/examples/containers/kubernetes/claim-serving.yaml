@@ -12,7 +12,7 @@ spec:
   csi:
     driver: remora.csi
     volumeHandle: weights-production # Any text that no other PersistentVolume has.
-    volumeAttributes: { volume: weights, tag: production, follow: warm, timeout: 10m }
+    volumeAttributes: { volume: weights, tag: production, follow: warm, preload: "true" }
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim

@@ -2,12 +2,18 @@
 #include "fs/files/files_internal.h"
 
 #include "replica/contents_draft_verified.h"
+#include "replica/contents_loan.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
 #include <fcntl.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+#define MAPPED_MIN    (512 << 10) /* bytes; a smaller copy costs less than a mapping */
+#define POPULATE_READ 22          /* MADV_POPULATE_READ of Linux 5.14, which reports errors of the disk */
 
 static void read_inline(const struct file_version *version, void *data, size_t n, uint64_t offset,
                         size_t *ret_n)
@@ -80,6 +86,56 @@ int node_file_read(struct node_file *file, void *data, size_t n, uint64_t offset
 int node_file_read_verified(struct node_file *file, void *data, size_t n, uint64_t offset, size_t *ret_n)
 {
     return read_file(file, true, data, n, offset, ret_n);
+}
+
+struct mapped_read {
+    struct replica_contents_loan loan;
+    char *pages;
+    size_t skipped; /* bytes of the first page */
+    node_file_send_fn *send;
+    void *context;
+};
+
+/* The last page of a truncated file would end with zeros. */
+static bool map_range(struct replica_contents_loan *loan, int fd)
+{
+    struct mapped_read *read = (struct mapped_read *)loan;
+    struct stat status;
+    if (fstat(fd, &status) != 0 || (uint64_t)status.st_size < loan->offset + loan->n)
+        return false;
+    read->pages =
+        mmap(NULL, read->skipped + loan->n, PROT_READ, MAP_SHARED, fd, (off_t)(loan->offset - read->skipped));
+    return read->pages != MAP_FAILED && madvise(read->pages, read->skipped + loan->n, POPULATE_READ) == 0;
+}
+
+static void send_range(struct replica_contents_loan *loan)
+{
+    const struct mapped_read *read = (struct mapped_read *)loan;
+    read->send(read->context, read->pages + read->skipped, loan->n);
+}
+
+bool node_file_read_mapped(struct node_file *file, size_t n, uint64_t offset, node_file_send_fn *send,
+                           void *context)
+{
+    struct mapped_read read = {.loan = {offset, n, map_range, send_range},
+                               .pages = MAP_FAILED,
+                               .skipped = offset % (size_t)getpagesize(),
+                               .send = send,
+                               .context = context};
+    struct file_version *version = files_version(file);
+    node_files_keep(file); /* The program may close it as soon as it has the bytes. */
+    const bool is_sent = n >= MAPPED_MIN && version->source == FILE_CONTENT && offset + n <= version->size &&
+                         replica_contents_loan_run(file->files->contents,
+                                                   replica_contents_reader_id(version->reader), &read.loan);
+    if (read.pages != MAP_FAILED)
+        munmap(read.pages, read.skipped + n);
+    if (is_sent) {
+        tell_read(file, version, offset, n);
+        count_read(file, version, 0, offset, n);
+    }
+    files_version_release(version);
+    node_files_release(&file);
+    return is_sent;
 }
 
 int node_file_read_fd(struct node_file *file, int *ret_fd)

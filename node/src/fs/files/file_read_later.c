@@ -32,6 +32,11 @@ static void run_read(struct node_job *job)
     struct later *later = (struct later *)job;
     const struct node_file_reading *reading = later->reading;
     size_t n = 0;
+    if (reading->send != NULL &&
+        node_file_read_mapped(reading->file, reading->n, reading->offset, reading->send, reading->context)) {
+        end_reading(later, 0, 0);
+        return;
+    }
     int rv = (reading->verifies ? node_file_read_verified : node_file_read)(reading->file, reading->data,
                                                                             reading->n, reading->offset, &n);
     if (rv != REPLICA_E_AGAIN || ++later->attempts > FILE_DAMAGES_MAX)

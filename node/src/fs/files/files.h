@@ -76,6 +76,12 @@ int node_file_read(struct node_file *file, void *data, size_t n, uint64_t offset
  * told of whatever has rotted on the disk since they came. */
 int node_file_read_verified(struct node_file *file, void *data, size_t n, uint64_t offset, size_t *ret_n);
 
+/* Passes the bytes of such a read to `send` straight from the store's page cache. `send` must take no lock, and only a system
+ * call may read its data. Returns false, without a call, if the range needs node_file_read. */
+typedef void node_file_send_fn(void *context, const void *data, size_t n);
+bool node_file_read_mapped(struct node_file *file, size_t n, uint64_t offset, node_file_send_fn *send,
+                           void *context);
+
 /* The same for bytes that node_file_read said AGAIN of: fetches what is missing, with some read-ahead where
  * reads follow each other, and then reads. */
 struct node_file_reading {
@@ -86,6 +92,8 @@ struct node_file_reading {
     uint64_t offset;
     uint32_t timeout_ms; /* as of node_file_fetching */
     bool verifies;       /* as node_file_read_verified does */
+    node_file_send_fn
+        *send; /* May be NULL. If it has got the bytes, with `context`, then `done` gets none. */
     /* Called once, on a worker or the loop: it may take a moment, but not wait. Errors: those of
      * node_file_fetch. */
     void (*done)(struct node_file_reading *reading, int code, size_t n);

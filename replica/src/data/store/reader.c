@@ -12,29 +12,56 @@
 
 struct replica_contents_reader {
     struct store *store;
-    struct store_item *item;
+    struct replica_content_id id;
+    struct store_item *item; /* NULL: the reader is in store->lazy_readers. */
+    struct replica_slot slot;
     bool is_base;
     pthread_rwlock_t lock; /* Held for reading while the handle is used. */
     int handle;            /* of the own file of a whole content; -1: none */
     uint64_t epoch;        /* The handle is valid while the item has this epoch. */
 };
 
+/* Lock held. The reader keeps its reference to the item. */
+static int load_item(struct replica_contents_reader *reader)
+{
+    if (reader->item != NULL)
+        return 0;
+    const int rv = store_item_get(reader->store, &reader->id, &reader->item);
+    if (rv != 0)
+        return rv;
+    replica_table_remove(&reader->store->lazy_readers, &reader->slot);
+    reader->item->readers++;
+    reader->item->bases += reader->is_base;
+    return 0;
+}
+
+bool reader_is_open(const struct store *store, const struct store_item *item)
+{
+    REPLICA_TABLE_MATCHES (struct replica_contents_reader, reader, &store->lazy_readers, slot,
+                           replica_u64_decode(item->id.root))
+        if (replica_content_id_equal(&reader->id, &item->id))
+            return true;
+    return item->readers > 0;
+}
+
+/* The kernel often serves a small file from its page cache, so the record of such a content is loaded only by the first read. */
 static int open_reader(struct replica_contents *contents, const struct replica_content_id *id, bool is_base,
                        struct replica_contents_reader **ret_reader)
 {
     struct store *store = store_of(contents);
     struct replica_contents_reader *reader = malloc(sizeof *reader);
-    struct store_item *item;
-    const int rv = reader == NULL ? REPLICA_E_NOMEM : store_item_enter(store, id, &item);
+    if (reader == NULL)
+        return REPLICA_E_NOMEM;
+    *reader = (struct replica_contents_reader){.store = store, .id = *id, .is_base = is_base, .handle = -1};
+    pthread_mutex_lock(&store->lock);
+    int rv = replica_table_add(&store->lazy_readers, &reader->slot, replica_u64_decode(id->root));
+    if (rv == 0 && (is_base || id->length > REPLICA_CONTENTS_PACKED_MAX) && (rv = load_item(reader)) != 0)
+        replica_table_remove(&store->lazy_readers, &reader->slot);
+    pthread_mutex_unlock(&store->lock);
     if (rv != 0) {
         free(reader);
         return rv;
     }
-    item->readers++;
-    item->bases += is_base;
-    pthread_mutex_unlock(&store->lock); /* The reader keeps the reference. */
-    *reader =
-        (struct replica_contents_reader){.store = store, .item = item, .is_base = is_base, .handle = -1};
     pthread_rwlock_init(&reader->lock, NULL);
     *ret_reader = reader;
     return 0;
@@ -77,9 +104,14 @@ void replica_contents_reader_close(struct replica_contents_reader **reader)
         return;
     replica_contents_reader_rest(gone);
     pthread_mutex_lock(&gone->store->lock);
-    gone->item->readers--;
-    gone->item->bases -= gone->is_base;
-    store_item_leave(gone->store, gone->item);
+    if (gone->item == NULL) {
+        replica_table_remove(&gone->store->lazy_readers, &gone->slot);
+    } else {
+        gone->item->readers--;
+        gone->item->bases -= gone->is_base;
+        store_item_put(gone->store, gone->item);
+    }
+    pthread_mutex_unlock(&gone->store->lock);
     pthread_rwlock_destroy(&gone->lock);
     free(gone);
     *reader = NULL;
@@ -87,7 +119,7 @@ void replica_contents_reader_close(struct replica_contents_reader **reader)
 
 const struct replica_content_id *replica_contents_reader_id(const struct replica_contents_reader *reader)
 {
-    return &reader->item->id;
+    return &reader->id;
 }
 
 struct replica_contents_copy replica_contents_reader_copy(struct replica_contents *contents,
@@ -127,11 +159,15 @@ static int read_by_map(struct replica_contents_reader *reader, void *data, size_
                        bool opens)
 {
     struct store *store = reader->store;
-    struct store_item *item = reader->item;
-    uint64_t epoch;
     int handle, rv = REPLICA_E_AGAIN;
     pthread_mutex_lock(&store->lock);
-    epoch = atomic_load(&item->epoch);
+    const int loaded = load_item(reader);
+    if (loaded != 0) {
+        pthread_mutex_unlock(&store->lock);
+        return loaded;
+    }
+    struct store_item *item = reader->item;
+    const uint64_t epoch = atomic_load(&item->epoch);
     if (opens && item->id.length > REPLICA_CONTENTS_PACKED_MAX)
         rv = store_read_open_whole(store, item, false, &handle);
     if (rv == REPLICA_E_AGAIN || rv == REPLICA_E_ABSENT) {
@@ -153,7 +189,7 @@ static int read_by_map(struct replica_contents_reader *reader, void *data, size_
 int replica_contents_reader_read(struct replica_contents_reader *reader, void *data, size_t n,
                                  uint64_t offset, size_t *ret_n)
 {
-    const uint64_t length = reader->item->id.length;
+    const uint64_t length = reader->id.length;
     int rv = 0;
     if (offset >= length)
         n = 0;
@@ -173,7 +209,7 @@ int replica_contents_reader_read(struct replica_contents_reader *reader, void *d
 /* Each call returns a new descriptor, because its user may move its offset. */
 int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_fd)
 {
-    const struct replica_content_id *id = &reader->item->id;
+    const struct replica_content_id *id = &reader->id;
     const int rv = id->length <= REPLICA_CONTENTS_PACKED_MAX
                        ? REPLICA_E_ABSENT
                        : replica_contents_open_file(&reader->store->base, id, true, ret_fd);
@@ -199,11 +235,12 @@ static uint32_t find_chunk(struct store *store, struct store_item *item, uint32_
 void replica_contents_reader_seek(struct replica_contents_reader *reader, uint64_t offset, bool data,
                                   uint64_t *ret_offset)
 {
-    const uint64_t length = reader->item->id.length;
-    uint64_t found;
+    const uint64_t length = reader->id.length;
+    uint64_t found = data ? offset : length;
     pthread_mutex_lock(&reader->store->lock);
-    found = find_chunk(reader->store, reader->item, (uint32_t)(offset / REPLICA_CHUNK_SIZE), data) *
-            REPLICA_CHUNK_SIZE;
+    if (load_item(reader) == 0)
+        found = find_chunk(reader->store, reader->item, (uint32_t)(offset / REPLICA_CHUNK_SIZE), data) *
+                REPLICA_CHUNK_SIZE;
     pthread_mutex_unlock(&reader->store->lock);
     *ret_offset = found < offset ? offset : found < length ? found : length;
 }

@@ -230,6 +230,7 @@ int store_init(struct store *store, struct replica_disk *disk, const struct repl
     pthread_mutex_init(&store->reclaim_lock, NULL);
     pthread_mutex_init(&store->fold_lock, NULL);
     pthread_mutex_init(&store->pack_lock, NULL);
+    pthread_rwlock_init(&store->loan_lock, NULL);
     pthread_mutex_init(&store->lock, NULL);
     pthread_cond_init(&store->changed, NULL);
     pthread_cond_init(&store->behind.due, NULL);
@@ -252,6 +253,7 @@ void store_close(struct store *store)
     pthread_cond_destroy(&store->behind.due);
     pthread_mutex_destroy(&store->lock);
     pthread_mutex_destroy(&store->pack_lock);
+    pthread_rwlock_destroy(&store->loan_lock);
     pthread_mutex_destroy(&store->reclaim_lock);
     pthread_mutex_destroy(&store->fold_lock);
     pthread_mutex_destroy(&store->sync_lock);

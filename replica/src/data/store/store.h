@@ -14,6 +14,7 @@
  *   store_evict.c    eviction, removal, and holds
  *   store_shed.c     eviction while the log cannot be written
  *   store_read.c     reading; reader.c adds a fast path for whole contents
+ *   contents_loan.c  reading without a copy
  *   store_gather.c   reading through, and making whole
  *   store_fold.c     tail files, which the versions of a growing file share
  *   store_damage.c   what happens to damaged contents
@@ -173,6 +174,8 @@ struct store {
     pthread_mutex_t
         fold_lock; /* Held by a fold, and by a wipe, which would miss what a fold adds to a file. */
     pthread_mutex_t sync_lock, reclaim_lock;
+    struct replica_table lazy_readers;      /* by `lock`: those that have not loaded their item */
+    pthread_rwlock_t loan_lock;             /* Held for reading while a loan is used; taken after `lock`. */
     pthread_mutex_t pack_lock;              /* Held while a pack is appended to or punched. */
     uint64_t pack_size;                     /* by pack_lock */
     pthread_mutex_t lock;                   /* everything below */
@@ -571,5 +574,12 @@ int store_sharing_read(struct replica_contents *contents, const struct replica_c
 int store_recover(struct store *store); /* No lock is held. */
 /* Whether each directory that should have data files exists. creates: missing ones are made. */
 int store_recover_find_directories(struct store *store, bool creates, bool *ret_has_all);
+
+/* reader.c */
+bool reader_is_open(const struct store *store, const struct store_item *item);
+
+/* contents_loan.c */
+/* Changes the item's epoch, and waits until no loan from the old one is in use. Returns the new epoch. */
+uint64_t contents_loan_recall(struct store *store, struct store_item *item);
 
 #endif

@@ -99,7 +99,7 @@ int store_evict_remove(struct replica_contents *contents, const struct replica_c
     int rv = store_item_enter(store, id, &item);
     if (rv != 0)
         return rv == REPLICA_E_TOOBIG ? REPLICA_E_ABSENT : rv;
-    if (item->readers > 0 || item->holds.n > 0 || item->writing > 0 ||
+    if (reader_is_open(store, item) || item->holds.n > 0 || item->writing > 0 ||
         item->head.state == REPLICA_CONTENTS_FILLED)
         rv = REPLICA_E_BUSY;
     else

@@ -208,7 +208,7 @@ static int fold_onto_source(struct fold *fold)
     struct store_item *item = fold->item;
     const uint64_t own = item->head.own;
     int rv = store_record_finish(fold->store, item, store_map_disown(fold->store, item));
-    fold->epoch = atomic_fetch_add(&item->epoch, 1) + 1;
+    fold->epoch = contents_loan_recall(fold->store, item);
     fold->source_epoch = atomic_load(&fold->source->epoch);
     item->is_gathering = true;
     for (uint32_t index = 0; rv == 0 && index < replica_merkle_pages(fold->source->id.length); index++)

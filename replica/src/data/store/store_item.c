@@ -57,6 +57,7 @@ void store_item_close_all(struct store *store)
     REPLICA_TABLE_EACH (struct store_item, item, &store->items, slot)
         destroy(store, item);
     replica_table_close(&store->items);
+    replica_table_close(&store->lazy_readers);
 }
 
 /* References */

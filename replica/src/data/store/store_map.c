@@ -327,7 +327,7 @@ static int drop_from_file(struct store *store, struct store_item *item, struct s
     for (uint32_t i = 0; i < page->n; i++)
         if (store_bit(&dropped, i))
             clear_place(item, page, i);
-    atomic_fetch_add(&item->epoch, 1);
+    contents_loan_recall(store, item);
     if (number == item->head.own && !is_writable)
         forget_own(store, item);
     return 0;
@@ -354,6 +354,6 @@ static int drop_page(struct store *store, struct store_item *item, struct store_
 int store_map_drop_all(struct store *store, struct store_item *item)
 {
     const int rv = store_item_each_page(store, item, REPLICA_RANGE_ALL, drop_page, NULL);
-    atomic_fetch_add(&item->epoch, 1);
+    contents_loan_recall(store, item);
     return rv != 0 ? rv : store_map_disown(store, item);
 }

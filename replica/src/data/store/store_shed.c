@@ -186,7 +186,7 @@ static int shed_private(struct store *store, const char *path, const char *mark)
     if (rv == 0)
         rv = store_file_sync_path(store, "tmp");
     REPLICA_TABLE_EACH (struct store_item, item, &store->items, slot)
-        atomic_fetch_add(&item->epoch, 1); /* A late write could extend the file with zeros under a reader. */
+        contents_loan_recall(store, item); /* A late write could extend the file with zeros under a reader. */
     if (rv == 0)
         rv = disk->ops->resize(disk, handle, 0);
     disk->ops->close(disk, handle);

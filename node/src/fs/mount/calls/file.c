@@ -10,6 +10,7 @@
 #include "fs/mount/edits/draft.h"
 #include "fs/mount/edits/edit.h"
 #include "fs/mount/edits/open_drafts.h"
+#include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/kernel/repair.h"
@@ -34,6 +35,43 @@
 #define ATTEMPTS_MAX 100
 #define ATTEMPT_US   1000
 
+/* A read-only view does not change within a term, so a file needs only one lookup in each. The first open in each picture
+ * still makes one, to notice a failure of the whole view, such as a lost snapshot. */
+static bool recall_entry(struct mount_inodes *inodes, const struct mount_inode *inode, uint64_t term,
+                         struct replica_entry *ret_entry)
+{
+    pthread_mutex_lock(&inodes->lock);
+    const bool is_known = inode->opened != NULL && inode->opened->term == term &&
+                          inode->standing == MOUNT_LINKED && inodes->opened_in == inodes->newest;
+    if (is_known)
+        *ret_entry =
+            (struct replica_entry){.kind = REPLICA_KIND_FILE,
+                                   .size = inode->found.size,
+                                   .mtime_ns = inode->found.mtime_ns,
+                                   .blob = {.kind = REPLICA_BLOB_CONTENT, .content = inode->opened->content}};
+    pthread_mutex_unlock(&inodes->lock);
+    return is_known;
+}
+
+/* Only the kind, size, mtime and blob of the entry may be used. */
+static int find_entry(struct node_mount *mount, struct mount_inode *inode, struct replica_version *version)
+{
+    const uint64_t term = mount->options.read_only && !mount->options.shared ? mount_cache_term(mount) : 0;
+    if (term != 0 && recall_entry(&mount->inodes, inode, term, &version->entry))
+        return 0;
+    const int rv = mount_lookup_at(mount, inode, version);
+    if (rv != 0 || term == 0 || version->entry.blob.kind != REPLICA_BLOB_CONTENT)
+        return rv;
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (inode->opened == NULL)
+        inode->opened = inodes_memory_take(&mount->inodes.memory, sizeof *inode->opened);
+    if (inode->opened != NULL)
+        *inode->opened = (struct mount_opened){term, version->entry.blob.content};
+    mount->inodes.opened_in = inode->found.seen;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return 0;
+}
+
 static int open_version(struct node_mount *mount, struct mount_inode *inode, bool writer,
                         struct replica_version *version, struct node_file **ret_file)
 {
@@ -41,7 +79,7 @@ static int open_version(struct node_mount *mount, struct mount_inode *inode, boo
     for (int i = 0; i < ATTEMPTS_MAX && rv == REPLICA_E_NOTFOUND; i++) {
         if (i > 0)
             usleep(ATTEMPT_US);
-        rv = mount_lookup_at(mount, inode, version);
+        rv = find_entry(mount, inode, version);
         if (rv == REPLICA_E_STALE && mount->options.shared && !writer &&
             mount_shared_recent_find_file(mount, inode, version))
             rv = 0;
@@ -349,12 +387,26 @@ struct reading {
     char data[];
 };
 
+/* The journal notes a request that cannot be resent, or that has been (requests.h), so its reply needs locks. */
+static bool may_reply_mapped(const struct node_mount *mount)
+{
+    return mount->can_resend && !mount_is_resent && !mount->options.verifies;
+}
+
+/* context: a pointer to the request, which is NULL afterwards. */
+static void reply_mapped(void *context, const void *data, size_t n)
+{
+    fuse_req_t *req = context;
+    mount_session_reply_unlocked(*req, data, n);
+    *req = NULL;
+}
+
 static void on_read(struct node_file_reading *done, int code, size_t n)
 {
     struct reading *reading = (struct reading *)done;
-    if (code == 0)
+    if (code == 0 && reading->req != NULL)
         fuse_reply_buf(reading->req, reading->data, n);
-    else
+    else if (code != 0)
         fuse_reply_err(reading->req, reading->interrupt.is_due ? EINTR : mount_attributes_errno(code));
     mounts_let_go(reading->mount);
     free(reading);
@@ -378,14 +430,17 @@ static void read_later(fuse_req_t req, struct node_file *file, size_t size, uint
     reading->interrupt = (struct mount_interrupt){.is_read = true};
     reading->mount = fuse_req_userdata(req);
     mounts_keep(reading->mount);
-    reading->reading = (struct node_file_reading){.file = file,
-                                                  .data = reading->data,
-                                                  .n = size,
-                                                  .offset = offset,
-                                                  .timeout_ms = mounts_read_timeout_ms(reading->mount),
-                                                  .verifies = reading->mount->options.verifies,
-                                                  .done = on_read,
-                                                  .is_abandoned = is_interrupted};
+    reading->reading =
+        (struct node_file_reading){.file = file,
+                                   .data = reading->data,
+                                   .n = size,
+                                   .offset = offset,
+                                   .timeout_ms = mounts_read_timeout_ms(reading->mount),
+                                   .verifies = reading->mount->options.verifies,
+                                   .send = may_reply_mapped(reading->mount) ? reply_mapped : NULL,
+                                   .context = &reading->req,
+                                   .done = on_read,
+                                   .is_abandoned = is_interrupted};
     node_file_read_later(&reading->reading);
 }
 
@@ -400,6 +455,9 @@ void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t of
     if (size > MOUNT_DATA_MAX)
         size = MOUNT_DATA_MAX;
     mount_shared_pages_renew(mount, number, (uint64_t)offset, size);
+    if (file != NULL && may_reply_mapped(mount) &&
+        node_file_read_mapped(file, size, (uint64_t)offset, reply_mapped, &req))
+        return;
     if (file == NULL)
         rv = REPLICA_E_STALE;
     else if (mount->options.verifies)

@@ -16,6 +16,13 @@ int64_t mount_inodes_now_ns(void)
     return now.tv_sec * 1000000000LL + now.tv_nsec;
 }
 
+static void free_inode(struct mount_inodes *inodes, struct mount_inode *inode)
+{
+    if (inode->opened != NULL)
+        inodes_memory_give(&inodes->memory, inode->opened);
+    inodes_memory_give(&inodes->memory, inode);
+}
+
 void mount_inodes_close(struct mount_inodes *inodes)
 {
     for (size_t i = 0; i < inodes->buckets; i++) {
@@ -31,7 +38,7 @@ void mount_inodes_close(struct mount_inodes *inodes)
             if (gone->file != NULL)
                 node_files_release(&gone->file);
             inodes_lineage_close(inodes, gone);
-            inodes_memory_give(&inodes->memory, gone);
+            free_inode(inodes, gone);
         }
     }
     mount_journal_close(&inodes->journal);
@@ -65,7 +72,7 @@ void inodes_free_if_unused(struct mount_inodes *inodes, struct mount_inode *inod
         at = &(*at)->next;
     *at = inode->next;
     inodes->n--;
-    inodes_memory_give(&inodes->memory, inode);
+    free_inode(inodes, inode);
 }
 
 void inodes_drop_name(struct mount_inodes *inodes, struct mount_name *name)

@@ -100,6 +100,12 @@ struct mount_inode_growth {
     uint64_t old_size;
 };
 
+/* The data of a file, as its last open has found it. */
+struct mount_opened {
+    uint64_t term; /* mount_cache_term before that lookup */
+    struct replica_content_id content;
+};
+
 struct mount_inode {
     struct mount_inode *next;        /* in its bucket */
     struct mount_inode *next_draft;  /* of those whose bytes are drafts, in the bucket of found.bytes */
@@ -143,6 +149,7 @@ struct mount_inode {
     struct mount_tail *tail;               /* the same, in a following mount */
     struct mount_unpublished *unpublished; /* in a shared mount, until its writes are committed */
     struct mount_source *source;           /* while it has handles (handles.h) */
+    struct mount_opened *opened;           /* only in read-only mounts; in `memory` */
     uint64_t saved_hash;                   /* of its last record in the journal */
     struct mount_inode_growth growth;
     /* Its bytes have changed without the kernel. Each open then has the kernel drop its pages, and only the close of such
@@ -191,6 +198,7 @@ struct mount_inodes {
     size_t buckets; /* of each; a power of two */
     size_t n, names_n;
     uint64_t newest;   /* picture */
+    uint64_t opened_in; /* the newest picture in which an open has found its file */
     uint64_t followed; /* Names from pictures before this one would miss a rename (shared_follow.h). */
     struct replica_list writable; /* open for writing */
     struct mount_reloaded

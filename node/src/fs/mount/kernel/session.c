@@ -190,13 +190,22 @@ static void amend_init(struct node_mount *mount, const struct iovec *body)
         answer->flags |= FUSE_PARALLEL_DIROPS | WIRE_HANDLE_KILLPRIV_V2;
 }
 
+static _Thread_local bool replies_unlocked;
+
+void mount_session_reply_unlocked(fuse_req_t req, const void *data, size_t n)
+{
+    replies_unlocked = true;
+    fuse_reply_buf(req, data, n);
+    replies_unlocked = false;
+}
+
 static ssize_t write_answer(int fd, struct iovec *parts, int n, void *userdata)
 {
     struct node_mount *mount = userdata;
     const uint64_t unique = ((const struct fuse_out_header *)parts[0].iov_base)->unique;
     ssize_t written;
     int error;
-    if (unique == 0) /* a notification */
+    if (unique == 0 /* a notification */ || replies_unlocked)
         return writev(fd, parts, n);
     if (unique == mount->init && n > 1)
         amend_init(mount, &parts[1]);

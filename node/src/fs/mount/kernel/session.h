@@ -29,6 +29,8 @@ int mount_session_pause(struct node_mount *mount);
 int mount_session_adopt(struct node_mount *mount, int fd);
 /* Serves an adopted session, beginning with the requests that the last node has not answered. Errors: IO, NOMEM. */
 int mount_session_resume(struct node_mount *mount);
+/* Replies to a READ without taking a lock, and so without committing the journal. Only if the kernel can resend. */
+void mount_session_reply_unlocked(fuse_req_t req, const void *data, size_t n);
 /* The kernel asks for the attributes of this inode again. This never waits. Returns false if the kernel does not have
  * the inode. */
 bool mount_session_expire(struct node_mount *mount, uint64_t number);

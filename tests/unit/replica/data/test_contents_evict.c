@@ -1,6 +1,7 @@
 /* Eviction of ranges: a content larger than the capacity passes through, and no reader ever gets wrong bytes. */
 #include "contents_fixture.h"
 
+#include "replica/contents_loan.h"
 #include "replica/contents_reader.h"
 
 #include <pthread.h>
@@ -195,6 +196,45 @@ static void *evict_on(void *context)
     return NULL;
 }
 
+struct borrower {
+    struct replica_contents_loan loan;
+    struct fixture *fixture;
+    struct replica_content_id id;
+    bool evicts;
+    int handle;
+};
+
+static bool prepare_loan(struct replica_contents_loan *loan, int handle)
+{
+    struct borrower *borrower = (struct borrower *)loan;
+    borrower->handle = handle;
+    if (borrower->evicts)
+        assert_int_equal(evict(borrower->fixture, &borrower->id, one(1)), 0);
+    return true;
+}
+
+static void check_loan(struct replica_contents_loan *loan)
+{
+    const struct borrower *borrower = (struct borrower *)loan;
+    uint8_t *data = malloc(loan->n);
+    assert_int_equal(pread(borrower->handle, data, loan->n, (off_t)loan->offset), loan->n);
+    assert_memory_equal(data, borrower->fixture->bytes + loan->offset, loan->n);
+    free(data);
+}
+
+static void only_chunks_that_stay_are_lent(void **state)
+{
+    struct fixture *fixture = *state;
+    struct borrower borrower = {
+        .loan = {MIB + 1, MIB, prepare_loan, check_loan}, .fixture = fixture, .id = begin_partial(fixture)};
+    assert_int_equal(bring(fixture, &borrower.id, 1), 0);
+    assert_false(replica_contents_loan_run(fixture->contents, &borrower.id, &borrower.loan));
+    borrower.loan.offset = MIB;
+    assert_true(replica_contents_loan_run(fixture->contents, &borrower.id, &borrower.loan));
+    borrower.evicts = true;
+    assert_false(replica_contents_loan_run(fixture->contents, &borrower.id, &borrower.loan));
+}
+
 static void nobody_reads_what_went(void **state)
 {
     struct fixture *fixture = *state;
@@ -204,11 +244,13 @@ static void nobody_reads_what_went(void **state)
     uint8_t *data = malloc(MIB);
     pthread_t threads[3];
     unsigned found = 0;
+    struct borrower borrower = {.loan = {2 * MIB, MIB, prepare_loan, check_loan}, .fixture = fixture};
     assert_int_equal(replica_contents_reader_open(fixture->contents, &crowd.id, &reader), 0);
     for (size_t i = 0; i < 3; i++)
         assert_int_equal(pthread_create(&threads[i], NULL, run[i], &crowd), 0);
     while (found < ROUNDS) {
         size_t n = 0;
+        (void)replica_contents_loan_run(fixture->contents, &crowd.id, &borrower.loan);
         int rv = found % 2 == 0 ? replica_contents_reader_read(reader, data, MIB, 2 * MIB, &n)
                                 : replica_contents_read(fixture->contents, &crowd.id, 2 * MIB, data, MIB, &n);
         assert_true(rv == 0 || rv == REPLICA_E_ABSENT);
@@ -295,6 +337,7 @@ int main(void)
         FILES(a_chunk_of_another_size_is_not_shared),
         FILES(it_goes_while_it_is_open),
         cmocka_unit_test_setup_teardown(nobody_reads_what_went, setup_files_on_leveldb, teardown),
+        cmocka_unit_test_setup_teardown(only_chunks_that_stay_are_lent, setup_files_on_leveldb, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -54,6 +54,20 @@ static void what_is_open_is_not_removed(void **state)
     assert_int_equal(replica_contents_remove(fixture->contents, &id), 0);
 }
 
+static void a_small_content_stays_before_and_after_its_first_read(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_content_id id = ingest(fixture->contents, fixture->bytes, 4096);
+    assert_int_equal(replica_contents_sync(fixture->contents), 0);
+    struct replica_contents_reader *unread = open_reader(fixture, &id), *reader = open_reader(fixture, &id);
+    assert_int_equal(replica_contents_remove(fixture->contents, &id), REPLICA_E_BUSY);
+    replica_contents_reader_close(&unread);
+    expect_range(reader, fixture->bytes, 0, 4096);
+    assert_int_equal(replica_contents_remove(fixture->contents, &id), REPLICA_E_BUSY);
+    replica_contents_reader_close(&reader);
+    assert_int_equal(replica_contents_remove(fixture->contents, &id), 0);
+}
+
 /* Chunks that came are read while the others are still missing. */
 static void reads_what_has_arrived(void **state)
 {
@@ -117,6 +131,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         FILES(reads_every_size_before_and_after_a_sync),
         FILES(what_is_open_is_not_removed),
+        FILES(a_small_content_stays_before_and_after_its_first_read),
         FILES(reads_what_has_arrived),
         FILES(damage_is_let_go_of),
         FILES(a_file_that_became_shorter_is_damaged),

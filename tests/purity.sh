@@ -13,6 +13,9 @@ failed=0
 
 # Memory, strings, sorting, formatting into memory, assertions; compression; hashing.
 cat >"$work/allowed" <<'END'
+MD5_Final
+MD5_Init
+MD5_Update
 SHA256_Final
 SHA256_Init
 SHA256_Update
@@ -88,6 +91,7 @@ errno.h
 immintrin.h
 inttypes.h
 msgpack.h
+openssl/md5.h
 openssl/sha.h
 stdarg.h
 stdatomic.h

@@ -12,6 +12,7 @@
 #include "platform/process/memory.h"
 #include "platform/process/standard_streams.h"
 #include "replica/error.h"
+#include "replica/lanes.h"
 #include "services/dashboard/dashboard.h"
 #include "services/doctor/doctor.h"
 
@@ -118,6 +119,9 @@ int main(int argc, char **argv)
     mountd_keeper_enter(argc, argv);
     standard_streams_take();
     memory_keep();
+    const char *hidden = getenv("REMORA_TEST_HIDE_CPU");
+    if (hidden != NULL)
+        replica_lanes_hide(hidden);
     if (argc > 1 && strcmp(argv[1], "doctor") == 0)
         return doctor_main(argc - 1, argv + 1);
     if (argc > 1 && strcmp(argv[1], "node") == 0)

@@ -40,10 +40,16 @@ static unsigned detect_features(void)
            (has_all(amd.c, bit_SSE4a) ? CPU_SSE4A : 0u);
 }
 
+/* CPUID traps in a virtual machine, so the answer is kept. No result depends on it, so the library stays pure. */
+static atomic_uint cpu_features;
+
+void cpu_hide(unsigned features)
+{
+    atomic_store(&cpu_features, (detect_features() & ~features) | KNOWN);
+}
+
 bool cpu_has(enum cpu_feature feature)
 {
-    /* CPUID traps in a virtual machine, so the answer is kept. It never changes, so the library stays pure. */
-    static atomic_uint cpu_features;
     unsigned features = atomic_load_explicit(&cpu_features, memory_order_relaxed);
     if (features == 0) {
         features = detect_features() | KNOWN;
@@ -53,6 +59,11 @@ bool cpu_has(enum cpu_feature feature)
 }
 
 #else
+
+void cpu_hide(unsigned features)
+{
+    (void)features;
+}
 
 bool cpu_has(enum cpu_feature feature)
 {

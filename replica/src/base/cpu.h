@@ -14,5 +14,7 @@ enum cpu_feature {
 
 /* False on other architectures, and if the kernel does not save the registers that the instructions use. */
 bool cpu_has(enum cpu_feature feature);
+/* cpu_has denies these features until the next call. */
+void cpu_hide(unsigned features);
 
 #endif

@@ -1,3 +1,4 @@
+#include "backends/bucket/hasher.h"
 #include "backends/bucket/task.h"
 
 #include "backends/bucket/origin.h"
@@ -75,8 +76,8 @@ static void start_client(struct node_job *job)
     const unsigned hashers = orders->settings.http.threads - 1;
     struct s3_error *error = &orders->start_error;
     orders->is_starting = false;
-    if (error->cause == S3_OK && orders->hashers == NULL &&
-        node_workers_new(orders->host.loop, "bucket-hasher", hashers, &orders->hashers) != 0)
+    if (error->cause == S3_OK && orders->hasher == NULL &&
+        node_bucket_hasher_new(orders->host.loop, hashers, &orders->hasher) != 0)
         s3_error_no_memory(error);
     if (error->cause == S3_OK)
         (void)s3_client_new(orders->host.loop, &orders->settings, &orders->client, error);
@@ -233,7 +234,7 @@ void node_bucket_orders_destroy(struct node_bucket_orders **orders)
     }
     s3_client_destroy(&gone->client);
     node_bucket_origin_trim(gone, 0);
-    node_workers_destroy(&gone->hashers);
+    node_bucket_hasher_destroy(&gone->hasher);
     run_only_posts(gone->host.loop); /* for a renewal of the credentials that was under way */
     REPLICA_LIST_EACH (struct node_bucket_site, site, &gone->sites, link)
         free(site);

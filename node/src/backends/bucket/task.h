@@ -32,7 +32,7 @@ struct node_bucket_orders {
     struct node_bucket_orders_host host;
     struct replica_list tasks;
     struct s3_client *client; /* NULL until it has started */
-    struct node_workers *hashers;
+    struct node_bucket_hasher *hasher;
     bool is_starting;
     struct s3_settings settings; /* The job `start` writes these two. */
     struct s3_error start_error;

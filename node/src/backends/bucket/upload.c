@@ -13,6 +13,7 @@
  * continues, and sending starts over. */
 #include "backends/bucket/body.h"
 #include "backends/bucket/encryptor.h"
+#include "backends/bucket/hasher.h"
 #include "backends/bucket/task.h"
 
 #include "replica/error.h"
@@ -29,9 +30,8 @@ struct bucket_upload {
     struct node_bucket_encryptor *encryptor; /* NULL if the object is not encrypted */
     uint64_t size;                           /* of the object */
     bool is_sending;
-    struct s3_digest_state *hashing;
+    struct node_bucket_hashing hashing;
     struct s3_digest digest;
-    uint64_t at;            /* how much of the object has been hashed */
     uint64_t body_at;       /* the position of the last read in the body */
     int code;               /* of that read */
     uint64_t fetched_end;   /* A stage fetches only for positions from here on, so it cannot loop. */
@@ -69,7 +69,6 @@ static void release_pieces(struct node_job *job)
 {
     struct bucket_upload *upload = upload_of_job(job);
     node_bucket_body_close(&upload->body);
-    s3_digest_destroy(&upload->hashing);
     node_bucket_encryptor_destroy(&upload->encryptor);
     free(upload);
 }
@@ -187,28 +186,31 @@ static void send_body(struct node_bucket_task *task)
 
 /* Hashing */
 
-static void run_body_hashing(struct node_job *job)
+static enum s3_checksums choose_checksums(const struct node_bucket_task *task)
 {
-    struct node_bucket_task *task = (struct node_bucket_task *)job;
+    return task->order->operation == GOSSIP_BUCKET_DIGEST ? s3_negotiation_choose(&task->site->negotiation)
+                                                          : S3_CHECKSUMS_BOTH;
+}
+
+/* A body that began before the server's first response drops the checksum that has turned out to be needless. */
+static int lend_to_hasher(void *context, uint64_t at, const uint8_t **ret_bytes, size_t *ret_n)
+{
+    struct node_bucket_task *task = context;
     struct bucket_upload *upload = task->state;
-    const enum s3_checksums checksums = task->order->operation == GOSSIP_BUCKET_DIGEST
-                                            ? s3_negotiation_choose(&task->site->negotiation)
-                                            : S3_CHECKSUMS_BOTH;
-    struct s3_error error = {0};
-    upload->code = 0;
-    if (upload->hashing == NULL)
-        (void)s3_digest_new(checksums, &upload->hashing, &error);
-    while (error.cause == S3_OK && upload->code == 0 && upload->at < upload->size) {
-        const uint8_t *bytes;
-        size_t n;
-        upload->code = atomic_load(&task->is_cancelled) ? REPLICA_E_CANCELLED
-                                                        : lend_object(upload, upload->at, &bytes, &n);
-        if (upload->code == 0 && s3_digest_add(upload->hashing, bytes, n, &error) == 0)
-            upload->at += n;
-    }
-    if (error.cause == S3_OK && upload->code == 0)
-        (void)s3_digest_finish(upload->hashing, &upload->digest, &error);
-    node_bucket_task_take_error(task, &error);
+    enum s3_checksums *checksums = &upload->hashing.state.checksums;
+    if (*checksums == S3_CHECKSUMS_BOTH)
+        *checksums = choose_checksums(task);
+    return atomic_load(&task->is_cancelled) ? REPLICA_E_CANCELLED : lend_object(upload, at, ret_bytes, ret_n);
+}
+
+/* Only a small body is still unhashed here. */
+static void finish_hashing(struct node_job *job)
+{
+    struct bucket_upload *upload = upload_of_job(job);
+    node_bucket_hasher_run_alone(&upload->hashing);
+    upload->code = upload->hashing.code;
+    if (upload->code == 0)
+        s3_digest_finish(&upload->hashing.state, &upload->digest);
     node_bucket_body_rest(&upload->body);
 }
 
@@ -230,14 +232,27 @@ static void body_hashed(struct node_bucket_task *task)
     }
 }
 
+static void submit_finishing(void *context)
+{
+    struct node_bucket_task *task = context;
+    node_bucket_task_run(task, task->orders->host.movers, finish_hashing, body_hashed);
+}
+
 /* A small body, such as a recovery point, does not queue behind large ones. */
 static void hash_body(struct node_bucket_task *task)
 {
-    const struct bucket_upload *upload = task->state;
-    struct node_bucket_orders *orders = task->orders;
-    node_bucket_task_run(task,
-                         upload->body.size <= REPLICA_CHUNK_SIZE ? orders->host.movers : orders->hashers,
-                         run_body_hashing, body_hashed);
+    struct bucket_upload *upload = task->state;
+    struct node_bucket_hashing *hashing = &upload->hashing;
+    if (hashing->at == 0) {
+        *hashing = (struct node_bucket_hashing){
+            .size = upload->size, .lend = lend_to_hasher, .done = submit_finishing, .context = task};
+        s3_digest_init(&hashing->state, choose_checksums(task));
+    }
+    hashing->code = 0;
+    if (upload->body.size <= REPLICA_CHUNK_SIZE)
+        submit_finishing(task);
+    else
+        node_bucket_hasher_submit(task->orders->hasher, hashing);
 }
 
 /* The start */

@@ -5,6 +5,7 @@
 
 #include "platform/http/data.h"
 #include "platform/s3/error.h"
+#include "replica/lanes.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -18,13 +19,17 @@ enum s3_checksums { S3_CHECKSUMS_BOTH, S3_CHECKSUMS_SHA256, S3_CHECKSUMS_MD5 };
 /* A digest of only zeros counts as a SHA-256, so that no presigned URL is without a checksum. */
 enum s3_checksums s3_digest_checksums(const struct s3_digest *digest);
 
-/* For a body that comes in parts. Cause of each: LOCAL. */
-struct s3_digest_state;
-int s3_digest_new(enum s3_checksums checksums, struct s3_digest_state **ret_state,
-                  struct s3_error *ret_error);
-int s3_digest_add(struct s3_digest_state *state, const void *bytes, size_t n, struct s3_error *ret_error);
-int s3_digest_finish(struct s3_digest_state *state, struct s3_digest *ret_digest, struct s3_error *ret_error);
-void s3_digest_destroy(struct s3_digest_state **state); /* *state may be NULL */
+/* For bodies that come in parts. */
+struct s3_digest_state {
+    enum s3_checksums checksums; /* BOTH may be changed to one of the others at any time. */
+    struct replica_lane sha256, md5;
+};
+void s3_digest_init(struct s3_digest_state *state, enum s3_checksums checksums);
+/* Appends `size` bytes at data[i] to states[i], for n ≤ REPLICA_LANES_MAX bodies. */
+void s3_digest_add(struct s3_digest_state *const *states, const uint8_t *const *data, size_t n, size_t size);
+void s3_digest_finish(struct s3_digest_state *state, struct s3_digest *ret_digest);
+/* The n at which a byte costs least. */
+size_t s3_digest_width(enum s3_checksums checksums);
 
 /* Reads all of data once. Another thread ends it early by setting *stop. Causes: LOCAL, CANCELLED. */
 int s3_digest_compute(const struct http_data *data, enum s3_checksums checksums, const atomic_bool *stop,

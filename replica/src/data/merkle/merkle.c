@@ -5,8 +5,9 @@
 /* Most inputs are a few dozen bytes. The EVP interface takes locks and allocates for each, which costs more than the hash. */
 #define OPENSSL_API_COMPAT 10101
 
-#include "data/merkle/merkle_pair.h"
-#include "data/merkle/merkle_wide.h"
+#include "replica/merkle.h"
+
+#include "replica/lanes.h"
 
 #include <assert.h>
 #include <openssl/sha.h>
@@ -14,7 +15,7 @@
 #include <string.h>
 
 #define LEAVES_PER_CHUNK 16
-_Static_assert(LEAVES_PER_CHUNK == MERKLE_WIDE_LEAVES, "a full chunk is hashed in one pass");
+_Static_assert(LEAVES_PER_CHUNK <= REPLICA_LANES_MAX, "a full chunk is hashed in one pass");
 
 static void digest(uint8_t prefix, const void *a, size_t a_n, const void *b, size_t b_n,
                    struct replica_hash *ret_hash)
@@ -47,33 +48,33 @@ static void fold_in_place(struct replica_hash *ids, size_t n)
     }
 }
 
-/* The ids of as many of the first leaves as this processor hashes faster together. Returns how many. */
-static size_t hash_together(const uint8_t *bytes, size_t n, struct replica_hash ret_ids[LEAVES_PER_CHUNK])
+static void hash_full_leaves(const uint8_t *bytes, size_t count, struct replica_hash *ret_ids)
 {
-    size_t count = 0;
-    if (n == REPLICA_CHUNK_SIZE && merkle_wide_is_preferred()) {
-        merkle_wide_hash(bytes, ret_ids);
-        count = MERKLE_WIDE_LEAVES;
-    } else if (merkle_pair_is_there()) {
-        for (; (count + 2) * REPLICA_LEAF_SIZE <= n; count += 2)
-            merkle_pair_hash(bytes + count * REPLICA_LEAF_SIZE, bytes + (count + 1) * REPLICA_LEAF_SIZE,
-                             &ret_ids[count]);
+    static const uint8_t *const PREFIX = (const uint8_t *)"\0";
+    struct replica_lane states[LEAVES_PER_CHUNK], *lanes[LEAVES_PER_CHUNK] = {0};
+    const uint8_t *leaves[LEAVES_PER_CHUNK] = {0};
+    for (size_t i = 0; i < count; i++) {
+        lanes[i] = &states[i];
+        leaves[i] = bytes + i * REPLICA_LEAF_SIZE;
+        replica_lanes_init(lanes[i], REPLICA_LANES_SHA256);
+        replica_lanes_add(&lanes[i], &PREFIX, 1, 1);
     }
-    return count;
+    replica_lanes_add(lanes, leaves, count, REPLICA_LEAF_SIZE);
+    for (size_t i = 0; i < count; i++)
+        replica_lanes_finish(lanes[i], ret_ids[i].bytes);
 }
 
 void replica_merkle_chunk(const void *data, size_t n, struct replica_hash *ret_hash)
 {
     struct replica_hash leaves[LEAVES_PER_CHUNK];
     const uint8_t *bytes = data;
-    size_t count;
+    const size_t rest = n % REPLICA_LEAF_SIZE;
+    size_t count = n / REPLICA_LEAF_SIZE;
     assert(n >= 1);
     assert(n <= REPLICA_CHUNK_SIZE);
-    count = hash_together(bytes, n, leaves);
-    for (size_t at = count * REPLICA_LEAF_SIZE; at < n; at += REPLICA_LEAF_SIZE) {
-        size_t size = n - at < REPLICA_LEAF_SIZE ? n - at : REPLICA_LEAF_SIZE;
-        digest(0, bytes + at, size, NULL, 0, &leaves[count++]);
-    }
+    hash_full_leaves(bytes, count, leaves);
+    if (rest > 0)
+        digest(0, bytes + n - rest, rest, NULL, 0, &leaves[count++]);
     fold_in_place(leaves, count);
     *ret_hash = leaves[0];
 }

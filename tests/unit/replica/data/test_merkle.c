@@ -1,10 +1,7 @@
 /* Merkle trees against RFC 9162 §2.1.1 as it is written down: recursively, split at the largest power of two.
  */
-#include "data/merkle/merkle_pair.h"
-#include "data/merkle/merkle_wide.h"
 #include "replica/merkle.h"
 #include "replica_support.h"
-#include "skip.h"
 
 #include <openssl/sha.h>
 #include <stdlib.h>
@@ -63,33 +60,6 @@ static void contents_have_the_standard_root(void **state)
         assert_true(id.length == sizes[i]);
     }
     free(data);
-}
-
-/* Each way of hashing leaves together that this processor has, also the one that is not chosen on it, and wherever the bytes lie. */
-static void leaves_hashed_together_have_their_own_ids(void **state)
-{
-    struct support_random random = {.state = 4};
-    struct replica_hash expected[MERKLE_WIDE_LEAVES], ids[MERKLE_WIDE_LEAVES];
-    (void)state;
-    if (!merkle_pair_is_there() && !merkle_wide_is_there())
-        skip_because("needs a CPU with SHA or AVX-512 instructions");
-    for (size_t offset = 0; offset <= 64; offset += offset + 1) {
-        uint8_t *data = malloc(offset + REPLICA_CHUNK_SIZE); /* a sanitizer sees what is read behind it */
-        const uint8_t *leaves = data + offset;
-        assert_non_null(data);
-        support_random_fill(&random, data, offset + REPLICA_CHUNK_SIZE);
-        for (size_t i = 0; i < MERKLE_WIDE_LEAVES; i++)
-            naive_root(leaves + i * REPLICA_LEAF_SIZE, REPLICA_LEAF_SIZE, expected[i].bytes);
-        if (merkle_pair_is_there()) {
-            merkle_pair_hash(leaves, leaves + REPLICA_LEAF_SIZE, ids);
-            assert_memory_equal(ids, expected, 2 * sizeof ids[0]);
-        }
-        if (merkle_wide_is_there()) {
-            merkle_wide_hash(leaves, ids);
-            assert_memory_equal(ids, expected, sizeof ids);
-        }
-        free(data);
-    }
 }
 
 /* The known answer for nothing, so that the naive hashing above is not trusted blindly. */
@@ -198,7 +168,6 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(contents_have_the_standard_root),
-        cmocka_unit_test(leaves_hashed_together_have_their_own_ids),
         cmocka_unit_test(the_empty_content_is_sha256_of_nothing),
         cmocka_unit_test(pages_and_chunks_are_subtrees),
         cmocka_unit_test(zero_chunks),

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #define ROUND_BYTES (4 * REPLICA_CHUNK_SIZE) /* of each body */
+#define GATHER_MS   40                       /* A writer of 400 MB/s fills an object in this time. */
 #define MEMORY_SHARE                                                                                         \
     32 /* Each body in a round holds a chunk. Beyond one round, they take at most this part of the memory. */
 
@@ -21,6 +22,8 @@ struct round {
 
 struct node_bucket_hasher {
     struct node_workers *workers;
+    struct node_timer *timer;
+    uint64_t gather_until_ms;
     struct replica_list queue;   /* The core limits its orders. */
     const struct round *partial; /* the round that has free lanes, or NULL */
     size_t running, running_max; /* bodies */
@@ -70,13 +73,24 @@ static struct node_bucket_hashing *body_of(const struct replica_link *link)
     return REPLICA_ITEM(link, struct node_bucket_hashing, link);
 }
 
-static void start_rounds(struct node_bucket_hasher *hasher)
+static bool may_start_partial(struct node_bucket_hasher *hasher)
 {
+    bool is_due = node_now_ms() >= hasher->gather_until_ms;
+    REPLICA_LIST_EACH (const struct node_bucket_hashing, body, &hasher->queue, link)
+        is_due |= body->is_urgent;
+    if (!is_due)
+        node_loop_timer_set(hasher->timer, hasher->gather_until_ms);
+    return is_due && hasher->partial == NULL;
+}
+
+static void start_rounds(void *context)
+{
+    struct node_bucket_hasher *hasher = context;
     for (unsigned i = 0;
          i < hasher->rounds_n && hasher->queue.n > 0 && hasher->running <= hasher->running_max; i++) {
         struct round *round = &hasher->rounds[i];
         const size_t width = s3_digest_width(body_of(hasher->queue.first)->state.checksums);
-        if (round->n > 0 || (hasher->queue.n < width && hasher->partial != NULL))
+        if (round->n > 0 || (hasher->queue.n < width && !may_start_partial(hasher)))
             continue;
         while (round->n < width && hasher->queue.n > 0)
             round->bodies[round->n++] = body_of(replica_list_pop(&hasher->queue));
@@ -108,14 +122,22 @@ static void end_round(struct node_job *job)
 void node_bucket_hasher_submit(struct node_bucket_hasher *hasher, struct node_bucket_hashing *body)
 {
     replica_list_append(&hasher->queue, &body->link);
+    hasher->gather_until_ms = node_now_ms() + GATHER_MS;
+    start_rounds(hasher);
+}
+
+void node_bucket_hasher_hurry(struct node_bucket_hasher *hasher, struct node_bucket_hashing *body)
+{
+    body->is_urgent = true;
     start_rounds(hasher);
 }
 
 int node_bucket_hasher_new(struct node_loop *loop, unsigned threads, struct node_bucket_hasher **ret_hasher)
 {
     struct node_bucket_hasher *hasher = calloc(1, sizeof *hasher + threads * sizeof *hasher->rounds);
-    if (hasher == NULL || node_workers_new(loop, "bucket-hasher", threads, &hasher->workers) != 0) {
-        free(hasher);
+    if (hasher == NULL || node_workers_new(loop, "bucket-hasher", threads, &hasher->workers) != 0 ||
+        node_loop_timer_new(loop, start_rounds, hasher, &hasher->timer) != 0) {
+        node_bucket_hasher_destroy(&hasher);
         return REPLICA_E_NOMEM;
     }
     hasher->running_max = node_resources_memory() / MEMORY_SHARE / REPLICA_CHUNK_SIZE;
@@ -132,6 +154,7 @@ void node_bucket_hasher_destroy(struct node_bucket_hasher **hasher)
         return;
     assert((*hasher)->running == 0);
     node_workers_destroy(&(*hasher)->workers);
+    node_loop_timer_destroy(&(*hasher)->timer);
     free(*hasher);
     *hasher = NULL;
 }

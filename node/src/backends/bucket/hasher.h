@@ -2,7 +2,8 @@
  * loop's thread.
  *
  * A *round* is a job that advances some bodies by a few MiB. They then return to the front of the queue, so that new bodies
- * can take the free lanes. A round with free lanes wastes CPU time, so only one such round runs at a time. */
+ * can take the free lanes. A round with free lanes wastes CPU time, so only one such round runs at a time. It
+ * waits for more bodies while they keep arriving, unless one is urgent. */
 #ifndef NODE_BUCKET_HASHER_H
 #define NODE_BUCKET_HASHER_H
 
@@ -17,6 +18,7 @@ struct node_bucket_hashing {
     node_bucket_lend_fn *lend;   /* on a worker */
     void (*done)(void *context); /* on the loop, at the body's end or after an error */
     void *context;
+    bool is_urgent;
     int code; /* of the last call of lend */
 };
 
@@ -27,6 +29,8 @@ int node_bucket_hasher_new(struct node_loop *loop, unsigned threads, struct node
 void node_bucket_hasher_destroy(struct node_bucket_hasher **hasher);
 /* The body is borrowed until it is done. It may be submitted again after an error. */
 void node_bucket_hasher_submit(struct node_bucket_hasher *hasher, struct node_bucket_hashing *body);
+/* Makes a body urgent, so that it ends even if the loop runs no more timers. */
+void node_bucket_hasher_hurry(struct node_bucket_hasher *hasher, struct node_bucket_hashing *body);
 /* Hashes one body on the calling thread, which may be any, and does not call `done`. */
 void node_bucket_hasher_run_alone(struct node_bucket_hashing *body);
 

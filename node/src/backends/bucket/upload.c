@@ -18,6 +18,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/span.h"
 
 #include <errno.h>
 #include <sodium.h>
@@ -235,10 +236,16 @@ static void body_hashed(struct node_bucket_task *task)
 static void submit_finishing(void *context)
 {
     struct node_bucket_task *task = context;
+    task->interrupt = NULL;
     node_bucket_task_run(task, task->orders->host.movers, finish_hashing, body_hashed);
 }
 
-/* A small body, such as a recovery point, does not queue behind large ones. */
+static void hurry_hashing(struct node_bucket_task *task)
+{
+    node_bucket_hasher_hurry(task->orders->hasher, &upload_of_job(&task->job)->hashing);
+}
+
+/* A small body, such as a recovery point, does not queue behind large ones. No commit waits for a span yet. */
 static void hash_body(struct node_bucket_task *task)
 {
     struct bucket_upload *upload = task->state;
@@ -249,6 +256,9 @@ static void hash_body(struct node_bucket_task *task)
         s3_digest_init(&hashing->state, choose_checksums(task));
     }
     hashing->code = 0;
+    hashing->is_urgent = atomic_load(&task->is_cancelled) || task->order->extents_n == 0 ||
+                         !replica_span_is(&task->order->extents[0].content);
+    task->interrupt = hurry_hashing;
     if (upload->body.size <= REPLICA_CHUNK_SIZE)
         submit_finishing(task);
     else

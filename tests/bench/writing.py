@@ -4,6 +4,7 @@ T is the file's size over the link's rate; packet headers make 1.05 T the lower 
 MinIO. JuiceFS needs `juicefs` and `redis-server` in PATH. Every run has new daemons."""
 import argparse
 import contextlib
+import json
 import os
 import random
 import shutil
@@ -15,7 +16,7 @@ import time
 from collections.abc import Callable, Iterator
 from typing import IO, NamedTuple
 
-from shards import HERE, MIB, VOTERS, SwitchMinio, start_nodes  # It sets the path of the next import.
+from shards import HERE, MIB, PORT, VOTERS, SwitchMinio, start_nodes  # It sets the path of the next import.
 import remora
 from fanout_links import SWITCH, Host, make_switch, private_directory
 from warm_memory import WarmMemory
@@ -133,6 +134,28 @@ def run_row(options: argparse.Namespace, hosts: list[Host], name: str, is_paced:
           f"sent {sent / options.size / MIB:.3f} times the file", flush=True)
 
 
+def hashing_s(host: Host) -> float:
+    """For 1 GiB, with the Merkle code on one core."""
+    with remora.scratch() as directory, contextlib.ExitStack() as stack:
+        node = remora.Node(directory, "alone", PORT, [])
+        stack.callback(node.start(prefix=host.prefix).kill)
+        return 1024 * MIB / max(json.loads(node.cli("bench", "--json", "--seconds", "0.1").stdout)["hashing"]["core"] for _ in range(3))
+
+
+def compare_costs(options: argparse.Namespace, hosts: list[Host]) -> None:
+    def writer_s(name: str) -> float:
+        with contextlib.ExitStack() as stack:
+            system = start(stack, name, hosts, options.way)
+            with contextlib.closing(WarmMemory(2 * options.size * MIB, tempfile.tempdir, ahead=256 * MIB)):
+                return measure(system, hosts[-1], options.size, 0)[2] * 1024 / options.size
+
+    runs = [[*map(writer_s, ["bucket", "juicefs", "local"]), hashing_s(hosts[-1])] for _ in range(options.runs)]
+    ours, juicefs, local, hashing = map(statistics.median, zip(*runs))
+    goal = juicefs + local + 2 * hashing
+    print(f"the writer's node takes {ours:.2f} s/GiB (goal ≤ {goal:.2f}{'' if ours <= goal else ': MISSED'}): "
+          f"JuiceFS {juicefs:.2f}, a local write {local:.2f}, and two hashes of {hashing:.2f}")
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="writing.sh", description="One cache writes a large file until it is durable.")
     parser.add_argument("size", type=int, metavar="SIZE", help="of the file, in MiB")
@@ -142,11 +165,20 @@ def main() -> None:
     parser.add_argument("--way", choices=["mount", "put", "python"], default="mount", help="how the file gets into Remora")
     parser.add_argument("--runs", type=int, default=1, help="of which the median is shown")
     parser.add_argument("--verify", action="store_true", help="read each file back afterwards")
+    parser.add_argument("--cost", action="store_true", help="only compare the CPU time of writing to a bucket with its goal; needs JuiceFS")
+    parser.add_argument("--without-sha", action="store_true", help="hide the CPU's SHA extensions from the writer")
+    parser.add_argument("--directory", help="for the stores and the bucket, instead of a tmpfs")
     options = parser.parse_args()
     tempfile.tempdir = private_directory()
+    tempfile.tempdir = options.directory or tempfile.tempdir
     make_switch()
     hosts = [Host(i + 1, options.rate) for i in range(VOTERS + 1)]
     hosts[-1].prefix = ["nsenter", f"--net=/run/netns/{hosts[-1].name}"]  # This process has to see its mounts.
+    if options.without_sha:
+        hosts[-1].prefix += ["env", "REMORA_TEST_HIDE_CPU=sha", "OPENSSL_ia32cap=:~0x20000000", "GODEBUG=cpu.sha=off"]
+    if options.cost:
+        compare_costs(options, hosts)
+        return
     for name in options.systems:
         for is_paced in [False] if name == "local" else [False, True]:
             run_row(options, hosts, name, is_paced)

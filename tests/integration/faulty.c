@@ -5,7 +5,8 @@
  *   closed    its port is announced, and refuses everybody
  *   corrupt   one piece in four is changed on its way out
  *
- * If REMORA_STALL names a FIFO, a write of STALLED_BYTES to a draft lasts until a writer has opened and closed that FIFO. */
+ * If REMORA_STALL names a FIFO, a write of STALLED_BYTES to a draft lasts until a writer has opened and closed that FIFO.
+ * A write of one byte more waits before it changes the draft. */
 #include "backends/transport/bulk.h"
 
 #include <stdio.h>
@@ -80,14 +81,28 @@ struct replica_draft;
 void __real_draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n,
                                      bool was_written);
 
-void __wrap_draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n,
-                                     bool was_written)
+struct node_file;
+int __real_node_file_write(struct node_file *file, const void *data, size_t n, uint64_t offset);
+
+static void stall_if(bool is_due)
 {
     const char *path = getenv("REMORA_STALL");
-    FILE *fifo = path != NULL && n == STALLED_BYTES ? fopen(path, "re") : NULL;
+    FILE *fifo = path != NULL && is_due ? fopen(path, "re") : NULL;
     if (fifo != NULL) {
         (void)fgetc(fifo);
         fclose(fifo);
     }
+}
+
+void __wrap_draft_hashes_note_change(struct replica_draft *draft, uint64_t offset, uint64_t n,
+                                     bool was_written)
+{
+    stall_if(n == STALLED_BYTES);
     __real_draft_hashes_note_change(draft, offset, n, was_written);
+}
+
+int __wrap_node_file_write(struct node_file *file, const void *data, size_t n, uint64_t offset)
+{
+    stall_if(n == STALLED_BYTES + 1);
+    return __real_node_file_write(file, data, n, offset);
 }

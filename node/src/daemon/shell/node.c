@@ -74,6 +74,8 @@ static int start_threads(struct node *node)
     if (rv == 0)
         rv = node_workers_new(node->loop, "invalidator", INVALIDATORS, &node->invalidators);
     if (rv == 0)
+        rv = node_workers_new(node->loop, "page-dropper", INVALIDATORS, &node->page_droppers);
+    if (rv == 0)
         rv = node_workers_new(node->loop, "mover", movers, &node->movers);
     if (rv == 0)
         rv = node_syncer_new(node->loop, node->store, node_step_on_synced, node, &node->syncer);
@@ -397,6 +399,7 @@ static void end_threads(struct node *node)
         node_workers_destroy(&node->notifier);
     if (node->invalidators != NULL)
         node_workers_destroy(&node->invalidators);
+    node_workers_destroy(&node->page_droppers);
     if (node->app_workers != NULL)
         node_workers_destroy(&node->app_workers);
     if (node->workers != NULL)
@@ -502,6 +505,11 @@ struct node_workers *node_get_app_workers(struct node *node)
 struct node_workers *node_get_invalidators(struct node *node)
 {
     return node->invalidators;
+}
+
+struct node_workers *node_get_page_droppers(struct node *node)
+{
+    return node->page_droppers;
 }
 
 struct node_workers *node_get_notifier(struct node *node)

@@ -75,6 +75,8 @@ struct node_workers *node_get_app_workers(struct node *node);
 struct node_workers *node_get_notifier(struct node *node);
 /* For dropping names from the kernel's cache. Reloads wait for that, so it must not queue behind the notifier. */
 struct node_workers *node_get_invalidators(struct node *node);
+/* For writes that drop pages first. They hold an inode's lock, for which the notifier and the invalidators may wait. */
+struct node_workers *node_get_page_droppers(struct node *node);
 /* For short jobs on contents: never behind a long one. */
 struct node_workers *node_get_movers(struct node *node);
 struct replica_contents *node_get_contents(struct node *node); /* thread safe object */

@@ -260,6 +260,7 @@ struct node {
     struct node_loop *loop;
     struct node_workers *workers;      /* long jobs: hashing files, names, the map's sync */
     struct node_workers *invalidators; /* tell the kernel of changed names */
+    struct node_workers *page_droppers; /* drop pages before direct writes */
     struct node_workers *notifier;     /* tells the kernel of changed files */
     struct node_workers *app_workers;  /* what apps gave us: a file system of theirs may never answer */
     struct node_workers *movers;       /* pieces in and out: never behind a long job */

@@ -1,4 +1,5 @@
 /* What the kernel is told of an inode, and the errors that programs see. */
+#include "fs/mount/calls/direct.h"
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/snapshot/changes.h"
@@ -269,6 +270,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
         .st_atim = replica_timespec_from_ns(atime_ns != 0 ? atime_ns : found.mtime_ns),
         .st_ctim = replica_timespec_from_ns(ctime_ns),
     };
+    mount_direct_guard_size(mount, inode, ret_status);
 }
 
 void mount_attributes_entry(struct node_mount *mount, struct mount_inode *inode, const char *name,

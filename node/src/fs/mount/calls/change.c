@@ -92,6 +92,8 @@ static int set_attributes(struct mount_edit *edit, struct replica_entry *entry)
     }
     if (edit->flags & TAKE_PRIVILEGES)
         entry->mode = without_privileges(entry->mode);
+    if (edit->flags == TAKE_PRIVILEGES)
+        rv = mount_xattr_remove_capabilities(edit, entry);
     if (edit->flags & FUSE_SET_ATTR_UID)
         entry->uid = edit->status.st_uid;
     if (edit->flags & FUSE_SET_ATTR_GID)

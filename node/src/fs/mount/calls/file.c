@@ -3,6 +3,7 @@
 #include "fs/files/file_lease.h"
 #include "fs/files/file_source.h"
 #include "fs/mount/calls/audited.h"
+#include "fs/mount/calls/direct.h"
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
@@ -106,6 +107,7 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
         return;
     replica_list_remove(&inodes->writable, &inode->among_writable);
     atomic_store(&inode->written_ms, 0);
+    mount_direct_reset(inode);
 }
 
 /* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up). */
@@ -238,6 +240,7 @@ void mount_file_outdate(struct node_mount *mount, struct mount_inode *inode)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     inode->pages = PAGES_OLD;
+    mount_direct_reset(inode);
     mount_inodes_saved_update(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
@@ -326,7 +329,7 @@ void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t 
     const int32_t copy = passthrough_open(mount, inode, id);
     info->keep_cache = id == inode->number && has_current_pages(mount, inode, info->fh);
     info->noflush = mount->options.read_only && !mount->options.shared;
-    info->direct_io = mount_shared_bypasses_cache(mount, info);
+    info->direct_io = mount_direct_suits(mount, inode, info);
     info->direct_io |= copy == 0 && mount_weights_bypass_cache(mount, inode);
     if (info->flags & O_TRUNC)
         truncate_opened(req, inode, info);
@@ -454,6 +457,8 @@ void mount_file_on_read(fuse_req_t req, fuse_ino_t number, size_t size, off_t of
     (void)info;
     if (size > MOUNT_DATA_MAX)
         size = MOUNT_DATA_MAX;
+    if (mount_direct_read(req, mount_file_inode(req, number), size, (uint64_t)offset))
+        return;
     mount_shared_pages_renew(mount, number, (uint64_t)offset, size);
     if (file != NULL && may_reply_mapped(mount) &&
         node_file_read_mapped(file, size, (uint64_t)offset, reply_mapped, &req))

@@ -1,4 +1,5 @@
 /* Making, removing and renaming: what changes which names there are. */
+#include "fs/mount/calls/direct.h"
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
@@ -250,7 +251,7 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
         mount_open_drafts_add(edit->mount, inode, is_writer, fuse_req_ctx(edit->req)->pid);
     edit->info.fh = edit->request;
     edit->info.keep_cache = 1;
-    edit->info.direct_io = mount_shared_bypasses_cache(edit->mount, &edit->info);
+    edit->info.direct_io = mount_direct_suits(edit->mount, inode, &edit->info);
     if (rv == 0 && edit->mount->options.shared && edit->is_data)
         mount_shared_writes_create(edit->mount, inode);
     return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;

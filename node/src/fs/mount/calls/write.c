@@ -1,4 +1,5 @@
 /* Writing to open files, and making it durable. */
+#include "fs/mount/calls/direct.h"
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/edits/draft.h"
@@ -17,6 +18,44 @@
 #include <linux/falloc.h>
 #include <stdlib.h>
 #include <string.h>
+
+struct syncing {
+    struct mount_wait wait;
+    struct node_file_syncing syncing;
+    size_t written; /* by the request; 0: it is an FSYNC. */
+};
+
+static void synced(struct node_file_syncing *done, int code)
+{
+    struct syncing *syncing = done->context;
+    if (code == 0 && syncing->written > 0 && syncing->wait.req != NULL) {
+        fuse_reply_write(syncing->wait.req, syncing->written);
+        syncing->wait.req = NULL;
+    }
+    mount_wait_end(&syncing->wait, mount_attributes_errno(code));
+    free(syncing);
+}
+
+static void start_sync(struct mount_wait *wait)
+{
+    struct syncing *syncing = (struct syncing *)wait;
+    struct node_file *file = syncing->syncing.file;
+    node_file_sync(&syncing->syncing);
+    node_files_release(&file);
+}
+
+static void sync_file(fuse_req_t req, struct node_file *file, size_t written)
+{
+    struct syncing *syncing = file == NULL ? NULL : malloc(sizeof *syncing);
+    if (syncing == NULL) {
+        fuse_reply_err(req, file == NULL ? ESTALE : ENOMEM);
+        return;
+    }
+    node_files_keep(file); /* until start_sync: the mount may be left to the next node before */
+    syncing->syncing = (struct node_file_syncing){.file = file, .done = synced, .context = syncing};
+    syncing->written = written;
+    mount_wait_begin(&syncing->wait, req, start_sync);
+}
 
 static void begin_change(const struct mount_change *change, const struct fuse_file_info *info)
 {
@@ -75,7 +114,9 @@ static void written(struct mount_change *change, int code)
         mount_pages_drop(change->mount, change->inode);
     else if (change->is_moved)
         mount_file_outdate(change->mount, change->inode);
-    if (code == 0)
+    if (code == 0 && change->syncs)
+        sync_file(change->req, change->inode->file, (size_t)change->n);
+    else if (code == 0)
         fuse_reply_write(change->req, (size_t)change->n);
     else
         fuse_reply_err(change->req, mount_attributes_errno(code));
@@ -87,23 +128,28 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
     struct mount_inode *inode = mount_file_inode(req, number);
     struct node_mount *mount = fuse_req_userdata(req);
     const bool appends = mount->options.shared && info->flags & O_APPEND && !info->writepage;
-    const struct mount_change change = {.mount = mount,
-                                        .req = req,
-                                        .inode = inode,
-                                        .kind = appends           ? REPLICA_WRITE_APPEND
-                                                : info->writepage ? REPLICA_WRITE_MAPPED
-                                                                  : REPLICA_WRITE_DATA,
-                                        .is_direct = mount_shared_bypasses_cache(mount, info),
-                                        .request = mount_request,
-                                        .act = appends ? append_data : write_data,
-                                        .done = written,
-                                        .keep = UINT64_MAX,
-                                        .data = data,
-                                        .is_writeback = info->writepage,
-                                        .n = n,
-                                        .offset = (uint64_t)offset,
-                                        .takes_privileges = mount_takes_privileges &&
-                                                            mount_change_has_privileges(mount, inode)};
+    struct mount_change change = {.mount = mount,
+                                  .req = req,
+                                  .inode = inode,
+                                  .kind = appends           ? REPLICA_WRITE_APPEND
+                                          : info->writepage ? REPLICA_WRITE_MAPPED
+                                                            : REPLICA_WRITE_DATA,
+                                  .is_direct = mount_shared_bypasses_cache(mount, info),
+                                  .request = mount_request,
+                                  .act = appends ? append_data : write_data,
+                                  .done = written,
+                                  .keep = UINT64_MAX,
+                                  .data = data,
+                                  .is_writeback = info->writepage,
+                                  .n = n,
+                                  .offset = (uint64_t)offset,
+                                  .takes_privileges =
+                                      mount_takes_privileges && mount_change_has_privileges(mount, inode)};
+    if (mount_direct_note_write(&change, info)) {
+        change.act = mount_direct_write;
+        change.syncs = info->flags & O_DSYNC;
+        change.takes_privileges |= mount_xattr_has_capabilities(mount, inode);
+    }
     if (!info->writepage)
         mount_shared_pages_renew(mount, number, (uint64_t)offset, n);
     begin_change(&change, info);
@@ -159,39 +205,11 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
 
 /* fsync(2) */
 
-struct syncing {
-    struct mount_wait wait;
-    struct node_file_syncing syncing;
-};
-
-static void synced(struct node_file_syncing *done, int code)
-{
-    struct syncing *syncing = done->context;
-    mount_wait_end(&syncing->wait, mount_attributes_errno(code));
-    free(syncing);
-}
-
-static void start_sync(struct mount_wait *wait)
-{
-    struct syncing *syncing = (struct syncing *)wait;
-    struct node_file *file = syncing->syncing.file;
-    node_file_sync(&syncing->syncing);
-    node_files_release(&file);
-}
-
 void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
 {
-    struct node_file *file = mount_file_inode(req, number)->file;
-    struct syncing *syncing = file == NULL ? NULL : malloc(sizeof *syncing);
     (void)data_only;
     (void)info;
-    if (syncing == NULL) {
-        fuse_reply_err(req, file == NULL ? ESTALE : ENOMEM);
-        return;
-    }
-    node_files_keep(file); /* until start_sync: the mount may be left to the next node before */
-    syncing->syncing = (struct node_file_syncing){.file = file, .done = synced, .context = syncing};
-    mount_wait_begin(&syncing->wait, req, start_sync);
+    sync_file(req, mount_file_inode(req, number)->file, 0);
 }
 
 /* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. If another process has

@@ -212,6 +212,28 @@ void mount_xattr_set_identity(struct replica_entry *entry, uint64_t identity, st
               &(struct attribute){.name = NODE_MOUNT_INODE_XATTR, .value = value, .n = sizeof value});
 }
 
+/* File capabilities. The kernel removes them before a write, unless the write is direct. */
+
+#define CAPABILITIES "security.capability"
+
+bool mount_xattr_has_capabilities(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct replica_version version;
+    replica_version_init(&version);
+    const bool has = may_have(mount, inode->number, CAPABILITIES) &&
+                     mount_lookup_at(mount, inode, &version) == 0 &&
+                     find(&version.entry, CAPABILITIES).value != NULL;
+    replica_version_close(&version);
+    return has;
+}
+
+int mount_xattr_remove_capabilities(struct mount_edit *edit, struct replica_entry *entry)
+{
+    return find(entry, CAPABILITIES).value == NULL
+               ? 0
+               : set(&edit->xattrs, entry, &(struct attribute){.name = CAPABILITIES});
+}
+
 /* Access control lists */
 
 int mount_xattr_follow_mode(struct mount_edit *edit, struct replica_entry *entry)

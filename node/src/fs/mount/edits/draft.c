@@ -145,7 +145,8 @@ static void acted(struct node_job *job)
 /* By a worker. */
 static void begin_act(struct mount_change *change)
 {
-    struct node_workers *workers = node_get_workers(change->mount->node);
+    struct node_workers *workers =
+        (change->drops_pages ? node_get_page_droppers : node_get_workers)(change->mount->node);
     assert(mounts_is_on_loop(change->mount));
     if (workers == NULL) { /* the node ends */
         end(change, REPLICA_E_CANCELLED);

@@ -90,6 +90,9 @@ void mount_change_drop_privileges(fuse_req_t req, const struct mount_inode *inod
 /* xattr.c; the entry's attributes are in edit->xattrs then. Errors: an errno, NOMEM. */
 /* After its mode was changed: its list of access rights says so, too. */
 int mount_xattr_follow_mode(struct mount_edit *edit, struct replica_entry *entry);
+/* File capabilities, which a write removes. */
+bool mount_xattr_has_capabilities(struct node_mount *mount, struct mount_inode *inode);
+int mount_xattr_remove_capabilities(struct mount_edit *edit, struct replica_entry *entry);
 /* The rights of edit->entry, which is made in a directory that has a list for that. */
 int mount_xattr_inherit_acl(struct mount_edit *edit, const struct replica_entry *directory);
 

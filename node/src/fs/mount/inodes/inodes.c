@@ -37,6 +37,7 @@ void mount_inodes_close(struct mount_inodes *inodes)
             inodes->numbers[i] = gone->next;
             if (gone->file != NULL)
                 node_files_release(&gone->file);
+            free(gone->direct);
             inodes_lineage_close(inodes, gone);
             free_inode(inodes, gone);
         }

@@ -155,6 +155,7 @@ struct mount_inode {
     /* Its bytes have changed without the kernel. Each open then has the kernel drop its pages, and only the close of such
      * a handle proves that it has done so. */
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
+    uint32_t permissions; /* a hash of the mode and owner that the kernel last got (direct.c) */
     uint64_t dropper; /* the newest of those handles */
     /* found.bytes and the replica_contents_copy at the last open or close (repair.h) */
     struct {
@@ -166,6 +167,7 @@ struct mount_inode {
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */
     unsigned writebacks;     /* that are under way (shared_pages.h) */
     int32_t copy; /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
+    struct mount_direct *direct;        /* while it has direct writers (direct.h) */
     uint64_t opens, writers;            /* writers: those that may write to it */
     _Atomic uint64_t written_ms;        /* when one of them last did */
     _Atomic bool is_published;          /* by a background commit, while it was open (defer.c) */

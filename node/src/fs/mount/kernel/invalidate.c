@@ -84,7 +84,7 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
         mount_notifier_add_inode(&invalidation->notices, inode->number, false);
     }
     if (invalidation->is_ahead && growth.bytes != 0)
-        mount_notifier_add_tail(&invalidation->notices, inode->number, growth.old_size);
+        mount_notifier_add_range(&invalidation->notices, inode->number, growth.old_size, 0);
     for (size_t i = 0; i < n; i++) {
         if (!is_outdated(invalidation, &names[i]))
             continue;

@@ -53,9 +53,10 @@ void mount_notifier_add_inode(struct replica_buffer *notices, uint64_t number, b
     add_notice(notices, FUSE_NOTIFY_INVAL_INODE, &body, sizeof body, NULL);
 }
 
-void mount_notifier_add_tail(struct replica_buffer *notices, uint64_t number, uint64_t offset)
+void mount_notifier_add_range(struct replica_buffer *notices, uint64_t number, uint64_t offset, uint64_t n)
 {
-    const struct fuse_notify_inval_inode_out body = {.ino = number, .off = (int64_t)offset};
+    const struct fuse_notify_inval_inode_out body = {
+        .ino = number, .off = (int64_t)offset, .len = (int64_t)n};
     add_notice(notices, FUSE_NOTIFY_INVAL_INODE, &body, sizeof body, NULL);
 }
 

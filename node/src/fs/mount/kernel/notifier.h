@@ -28,8 +28,8 @@ void mount_notifier_add_name(struct replica_buffer *notices, uint64_t parent, co
 void mount_notifier_add_expiry(struct replica_buffer *notices, uint64_t parent, const char *name);
 /* The kernel drops the attributes of an inode; with_pages: it also writes back and drops its pages. */
 void mount_notifier_add_inode(struct replica_buffer *notices, uint64_t number, bool with_pages);
-/* The kernel drops the attributes of an inode, and its pages from the one with that offset on. */
-void mount_notifier_add_tail(struct replica_buffer *notices, uint64_t number, uint64_t offset);
+/* The kernel drops the attributes of an inode, and the pages with these bytes. n = 0: up to the end. */
+void mount_notifier_add_range(struct replica_buffer *notices, uint64_t number, uint64_t offset, uint64_t n);
 /* The kernel waits for the lookups that are under way in a directory. */
 void mount_notifier_add_barrier(struct replica_buffer *notices, uint64_t directory);
 /* The kernel writes back the dirty pages of at most MOUNT_NOTIFIER_SYNC_MAX inodes. path: of the mount, or "" if this

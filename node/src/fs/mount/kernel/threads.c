@@ -19,7 +19,10 @@
 #define ROOM_MS 20
 
 #define MOUNT_THREADS_MIN 2 /* of a busy mount: one request may wait for another */
-#define BUFFERS_SIZE      ((size_t)MOUNT_REQUEST_MAX + MOUNT_DATA_MAX)
+/* The kernel copies a WRITE page by page, which is fastest if the data after its headers starts on a page. */
+#define REQUEST_AT        (4096 - sizeof(struct fuse_in_header) - sizeof(struct fuse_write_in))
+#define REPLY_AT          ((size_t)MOUNT_REQUEST_MAX + 4096)
+#define BUFFERS_SIZE      (REPLY_AT + MOUNT_DATA_MAX)
 #define MEMORY_SHARE      8 /* The buffers of all threads take at most this part of the memory. */
 #define BUDGET_MIN        16
 #define BUDGET_MAX        256
@@ -73,7 +76,7 @@ static void free_slot(struct mount_slot *slot, bool is_connected)
 static void make_resident(volatile char *buffer)
 {
     const size_t page = (size_t)getpagesize();
-    for (size_t at = 0; at < MOUNT_REQUEST_MAX; at += page)
+    for (size_t at = 0; at < REPLY_AT; at += page)
         buffer[at] = 0;
 }
 
@@ -81,10 +84,10 @@ static void *run_thread(void *context)
 {
     struct mount_slot *slot = context;
     struct node_mount *mount = slot->mount;
-    struct fuse_buf request = {.mem = slot->buffers};
+    struct fuse_buf request = {.mem = slot->buffers + REQUEST_AT};
     bool is_connected = true;
     make_resident(slot->buffers);
-    mount_buffer = slot->buffers + MOUNT_REQUEST_MAX;
+    mount_buffer = slot->buffers + REPLY_AT;
     mount_barrier_join(slot);
     mount_requests_join(mount, (size_t)(slot - mount->slots));
     while (is_connected && !mount->threads.stops) {

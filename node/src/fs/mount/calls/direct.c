@@ -114,7 +114,7 @@ int mount_direct_write(struct mount_change *change)
 
 /* The kernel learns the new size at the end of the system call. If it took the size from a reply before that, it would truncate
  * its pages to it, and could erase the bytes of the next write. It does not cache attributes that have expired since it asked
- * for them (fuse_change_attributes). New permissions must reach it, though. */
+ * for them (fuse_change_attributes). New permissions must reach it, though, and a small file without readers has no pages to lose. */
 void mount_direct_guard_size(struct node_mount *mount, struct mount_inode *inode, const struct stat *status)
 {
     if (mount->options.read_only)
@@ -123,8 +123,10 @@ void mount_direct_guard_size(struct node_mount *mount, struct mount_inode *inode
     struct mount_direct *direct = inode->direct;
     const uint32_t permissions =
         (status->st_mode * HASH_FACTOR + status->st_uid) * HASH_FACTOR + status->st_gid;
-    const bool expires = direct != NULL && (uint64_t)status->st_size <= direct->written_end &&
-                         permissions == inode->permissions;
+    const bool may_race = direct != NULL && (inode->opens > 1 || direct->announced != NULL ||
+                                             status->st_size >= MOUNT_DATA_MAX / 2);
+    const bool expires =
+        may_race && (uint64_t)status->st_size <= direct->written_end && permissions == inode->permissions;
     inode->permissions = permissions;
     pthread_mutex_unlock(&mount->inodes.lock);
     if (expires)

@@ -14,6 +14,7 @@ from typing import Any
 import remora
 from measure import Cost, process_s
 from one_node import fill
+from warm_memory import WarmMemory
 from yardsticks import make_file, make_files
 
 GOAL = Cost(1.05)
@@ -146,7 +147,7 @@ def compare_shards(bench: Any, name: str, goal: Cost, count: int, size: int, fil
                 for nodes, measured in reversed(turns) if i % 2 else turns:
                     step = pathlib.Path(mount_point(nodes[1]), f"step-{i}")
                     step.mkdir()
-                    with measured:
+                    with contextlib.closing(WarmMemory(4 * count * size, nodes[1].directory, ahead=count * size)), measured:
                         for number, shard in enumerate(shards):
                             (step / f"shard-{number}").write_bytes(shard)
                         command(nodes[1], "commit", mount_point(nodes[1]))

@@ -122,6 +122,15 @@ class AnyServer(WithShells):
             return bytes(32) + md5
         return sha256 + (md5 if has_md5 and self.server.profile != "r2" else bytes(16))
 
+    def test_concurrent_bodies_get_their_own_digests(self):
+        datas = [os.urandom(MIB - 1000 * i - i) for i in range(3)]
+        extents = self.voter.pack(datas)[0]
+        bodies = [(os.urandom(i), [(i + k) % 3 for k in range(2 + i % 5)]) for i in range(19)]
+        digests = self.voter.all([{"operation": DIGEST, "key": "", "bytes": head.hex(), "extents": [extents[k] for k in parts]} for head, parts in bodies])
+        for digest, (head, parts) in zip(digests, bodies, strict=True):
+            body = head + b"".join(datas[k] for k in parts)
+            self.assertEqual(digest, hashlib.sha256(body).digest() + hashlib.md5(body).digest())
+
     def test_nodes_without_credentials_write_and_read_through_presigned_urls(self):
         metadata = self.enterContext(Mock(lambda request: (404, {}, b"")))
         keyless = self.server.environment(AWS_ACCESS_KEY_ID=None, AWS_SECRET_ACCESS_KEY=None, AWS_EC2_METADATA_DISABLED=None, AWS_EC2_METADATA_SERVICE_ENDPOINT=metadata.url)

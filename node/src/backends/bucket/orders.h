@@ -3,7 +3,7 @@
  *   orders.c    the client, and the orders that are under way
  *   task.c      what the steps of all orders have in common
  *   simple.c    orders without file data
- *   upload.c    DIGEST and PUT, whose body (body.h) is read from the store of contents
+ *   upload.c    DIGEST and PUT, whose body (body.h) is read from the store of contents, and hashed by hasher.c
  *   download.c  FETCH, whose pieces are written to the store
  *   receive.c   the request of a GET or FETCH
  *   origin.h    that request, if it goes to the origin of a volume

@@ -123,7 +123,7 @@ void mount_direct_guard_size(struct node_mount *mount, struct mount_inode *inode
     struct mount_direct *direct = inode->direct;
     const uint32_t permissions =
         (status->st_mode * HASH_FACTOR + status->st_uid) * HASH_FACTOR + status->st_gid;
-    const bool may_race = direct != NULL && (inode->opens > 1 || direct->announced != NULL ||
+    const bool may_race = direct != NULL && (direct->has_readers || direct->announced != NULL ||
                                              status->st_size >= MOUNT_DATA_MAX / 2);
     const bool expires =
         may_race && (uint64_t)status->st_size <= direct->written_end && permissions == inode->permissions;

@@ -83,6 +83,7 @@ static struct omission find_omission(const uint8_t *frame, size_t n)
         {{GOSSIP_MODULE_SWARM, 7, 0x95}, 1, {0}},            /* WISH */
         {{GOSSIP_MODULE_SWARM, 2, 0x97}, 2, {0, 0x90}},      /* MAP */
         {{GOSSIP_MODULE_QUORUM, 40, 0x93}, 2, {0xc2, 0x90}}, /* SNAPSHOT_ASK */
+        {{64 /* overview */, 2, 0x98}, 1, {0}},              /* SHEET */
     };
     for (size_t i = 0; n > FRAME_HEADER && i < sizeof OMISSIONS / sizeof *OMISSIONS; i++)
         if (memcmp(frame, OMISSIONS[i].start, sizeof OMISSIONS[i].start) == 0)

@@ -70,7 +70,9 @@ class Local(unittest.TestCase):
     def test_a_single_node_measures_itself_and_skips_the_link(self):
         self.node.start(prefix=["taskset", "--cpu-list", str(min(os.sched_getaffinity(0)))])
         result = bench(self.node)
-        self.assertEqual(set(result), {"cpus", "encrypts", "disk", "hashing", "encryption", "link", "receive", "send"})
+        self.assertEqual(set(result), {"cpus", "encrypts", "disk", "hashing", "encryption", "mount", "link", "receive", "send", "mount_read", "bucket_read", "bucket_write"})
+        self.assertTrue(0 < result["mount_read"]["rate"] <= result["mount"]["core"])
+        self.assertTrue(0 < result["bucket_write"]["rate"] < result["hashing"]["all"] / 2)
         self.assertEqual((result["cpus"], result["link"], result["disk"]["problem"]), (1, None, ""))
         self.assertTrue(0 < result["disk"]["bytes"] <= 64 * MIB, result)
         self.assertLess(result["receive"]["rate"], min(result["hashing"]["all"], result["encryption"]["all"]))

@@ -4,7 +4,7 @@
  *
  * The split is at the largest power of two below the number of leaves, so a full chunk (16 leaves) and a full
  * page (1024 chunks) are subtrees of their own and their ids can be kept and checked alone. The empty content
- * has the id SHA-256(""). Pure; hashing by libcrypto, and by merkle_pair or merkle_wide where the processor can. */
+ * has the id SHA-256(""). Pure. */
 #ifndef REPLICA_MERKLE_H
 #define REPLICA_MERKLE_H
 

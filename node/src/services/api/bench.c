@@ -3,6 +3,7 @@
 #include "services/api/api_internal.h"
 #include "services/api/methods.h"
 
+#include "daemon/shell/node_orders.h"
 #include "platform/process/resources.h"
 #include "services/bench/link.h"
 
@@ -11,7 +12,7 @@
 
 #define POLL_MS     20
 #define PROGRESS_MS 250
-#define LOCAL_PARTS 4 /* Hashing, encryption, writing, reading. */
+#define LOCAL_PARTS 5 /* Hashing, encryption, mount, writing, reading. */
 
 struct bench {
     struct node_bench_options options;
@@ -81,17 +82,23 @@ static void pack_link(struct api_pack *out, const struct node_bench_report *repo
     api_pack_end(out);
 }
 
-static void pack_verdict(struct api_pack *out, const char *key, const struct node_bench_report *report,
-                         enum node_bench_direction direction)
+static void pack_verdicts(struct api_pack *out, const struct node_bench_report *report)
 {
-    struct node_bench_verdict verdict;
-    node_bench_verdict(report, direction, &verdict);
-    api_pack_map(out, key);
-    api_pack_cstr(out, "limit", verdict.limit);
-    pack_measured(out, "rate", verdict.rate);
-    api_pack_cstr(out, "text", verdict.text);
-    api_pack_cstr(out, "advice", verdict.advice);
-    api_pack_end(out);
+    static const char *const KEYS[] = {"receive", "send", "mount_read", "bucket_read", "bucket_write"};
+    struct node_bench_verdict verdicts[sizeof KEYS / sizeof *KEYS];
+    node_bench_verdict(report, NODE_BENCH_RECEIVE, &verdicts[0]);
+    node_bench_verdict(report, NODE_BENCH_SEND, &verdicts[1]);
+    node_bench_verdict_of_mount(report, &verdicts[2]);
+    node_bench_verdict_of_bucket(report, NODE_BENCH_RECEIVE, &verdicts[3]);
+    node_bench_verdict_of_bucket(report, NODE_BENCH_SEND, &verdicts[4]);
+    for (size_t i = 0; i < sizeof KEYS / sizeof *KEYS; i++) {
+        api_pack_map(out, KEYS[i]);
+        api_pack_cstr(out, "limit", verdicts[i].limit);
+        pack_measured(out, "rate", verdicts[i].rate);
+        api_pack_cstr(out, "text", verdicts[i].text);
+        api_pack_cstr(out, "advice", verdicts[i].advice);
+        api_pack_end(out);
+    }
 }
 
 static void reply_bench(struct api_call *call)
@@ -110,9 +117,9 @@ static void reply_bench(struct api_call *call)
     pack_disk(&call->result, &report->disk);
     pack_cpu(&call->result, "hashing", &report->hashing);
     pack_cpu(&call->result, "encryption", &report->encryption);
+    pack_cpu(&call->result, "mount", &report->mount);
     pack_link(&call->result, report);
-    pack_verdict(&call->result, "receive", report, NODE_BENCH_RECEIVE);
-    pack_verdict(&call->result, "send", report, NODE_BENCH_SEND);
+    pack_verdicts(&call->result, report);
     api_call_reply(call);
 }
 
@@ -148,6 +155,8 @@ static int run_local_parts(struct api_call *call)
     int rv = node_bench_cpu_hashing(&bench->options, &bench->report.hashing);
     if (rv == 0)
         rv = node_bench_cpu_encryption(&bench->options, &bench->report.encryption);
+    if (rv == 0)
+        rv = node_bench_cpu_mount(&bench->options, &bench->report.mount);
     if (rv == 0)
         node_bench_disk_measure(&bench->options, bench->data, bench->capacity, bench->kept_free,
                                 &bench->report.disk);
@@ -290,6 +299,8 @@ static void begin_bench(struct api_call *call)
     bench->report.encrypts = !config->data_plain;
     bench->report.link[NODE_BENCH_RECEIVE].own_limit = config->download_limit;
     bench->report.link[NODE_BENCH_SEND].own_limit = config->upload_limit;
+    bench->report.bucket_requests = node_orders_requests_max(api_node(call->api));
+    bench->report.object_bytes = config->bucket.object_bytes;
     bench->began_ms = node_now_ms();
     if (!replica_id_is_zero(&peer))
         start_link(call, &peer);

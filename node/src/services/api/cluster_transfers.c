@@ -44,6 +44,7 @@ static void pack_node(struct api_pack *out, const struct gossip_member_record *r
     api_pack_uint(out, "send_rate", sheet == NULL ? 0 : sheet->rates.sent);
     api_pack_uint(out, "saved_bytes", sheet == NULL ? 0 : sheet->saved_bytes);
     api_pack_uint(out, "fetching", sheet == NULL ? 0 : sheet->fetching);
+    api_pack_cstr(out, "limit", sheet == NULL ? "" : NODE_BOTTLENECK_WORDS[sheet->limit].name);
     api_pack_uint(out, "age_ms", sheet == NULL ? 0 : age_ms);
     api_pack_bool(out, "answered", sheet != NULL);
     api_pack_end(out);

@@ -13,6 +13,7 @@
 #include "services/api/rescue.h"
 #include "services/api/view_keep.h"
 #include "services/api/volume_origin.h"
+#include "services/overview/overview.h"
 
 #include "gossip/group.h"
 #include "gossip/partial.h"
@@ -552,6 +553,7 @@ void api_doctor(struct api_call *call)
         api_view_keep_diagnose(call, &doctor->report);
         look_at_conflicts(call, &doctor->report);
         look_at_following(call, &doctor->report);
+        node_overview_load_diagnose(node_get_overview(api_node(call->api)), &doctor->report);
         api_rescue_diagnose(call, &doctor->report);
         api_audit_diagnose(call, &doctor->report);
         look_at_clocks(call, &doctor->report);

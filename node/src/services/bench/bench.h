@@ -1,6 +1,6 @@
 /* bench: the measurements of `remora bench`, and the verdict that follows from them.
  *
- *   cpu.c      hashing and encryption            link.h     the link to a peer: messages (message.h), and filler
+ *   cpu.c      hashing, encryption, pages        link.h     the link to a peer: messages (message.h), and filler
  *   disk.c     the store's file system                      on the bulk channel (flow.h)
  *   crew.h     the threads of these two          verdict.c  which resource limits a transfer
  *
@@ -51,7 +51,9 @@ struct node_bench_report {
     unsigned cpus;
     bool encrypts; /* False with --data-plain. */
     struct node_bench_disk disk;
-    struct node_bench_cpu hashing, encryption;
+    struct node_bench_cpu hashing, encryption, mount;
+    uint32_t bucket_requests; /* The limit of the window. */
+    uint64_t object_bytes;
     char peer[GOSSIP_NAME_MAX + 1]; /* "": the link was skipped. */
     uint64_t round_trip_us;
     struct node_bench_throughput link[NODE_BENCH_DIRECTIONS];
@@ -60,6 +62,7 @@ struct node_bench_report {
 /* cpu.c. Each takes one duration. Errors: NOMEM, CANCELLED. */
 int node_bench_cpu_hashing(const struct node_bench_options *options, struct node_bench_cpu *ret_rates);
 int node_bench_cpu_encryption(const struct node_bench_options *options, struct node_bench_cpu *ret_rates);
+int node_bench_cpu_mount(const struct node_bench_options *options, struct node_bench_cpu *ret_rates);
 
 /* disk.c. Writes files without names in the store at `data`, and reads them back; each takes at most about one
  * duration. It uses at most a quarter of `capacity`, and a quarter of the free space above `kept_free`. A failure
@@ -69,11 +72,17 @@ void node_bench_disk_measure(const struct node_bench_options *options, const cha
 
 /* verdict.c. Pure. */
 struct node_bench_verdict {
-    const char *limit; /* "link", "rate_limit", "disk", "cpu" or "unknown"; static. */
+    const char *limit; /* "link", "rate_limit", "disk", "cpu", "mount", "window" or "unknown"; static. */
     uint64_t rate;
     char text[NODE_BENCH_TEXT_SIZE], advice[NODE_BENCH_TEXT_SIZE];
 };
 void node_bench_verdict(const struct node_bench_report *report, enum node_bench_direction direction,
                         struct node_bench_verdict *ret_verdict);
+/* One thread reads uncached data in a mount. */
+void node_bench_verdict_of_mount(const struct node_bench_report *report,
+                                 struct node_bench_verdict *ret_verdict);
+/* The bucket is not measured, but assumed to behave like S3. */
+void node_bench_verdict_of_bucket(const struct node_bench_report *report, enum node_bench_direction direction,
+                                  struct node_bench_verdict *ret_verdict);
 
 #endif

@@ -5,6 +5,9 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 
+#include <sys/mman.h>
+#include <unistd.h>
+
 static int hash_chunks(struct bench_thread *thread)
 {
     struct replica_hash hash;
@@ -34,6 +37,22 @@ static int seal_records(struct bench_thread *thread)
 _Static_assert(2 * NODE_BULK_RECORD_MAX + NODE_BULK_TAG_SIZE <= REPLICA_CHUNK_SIZE,
                "a record and its ciphertext fit into a thread's buffer");
 
+/* Without passthrough, the kernel allocates single pages for a mount, fills them, and copies them to the reader. A file in
+ * memory takes the same steps, and needs neither FUSE nor a volume. */
+static int copy_through_pages(struct bench_thread *thread)
+{
+    const int fd = memfd_create("bench", MFD_CLOEXEC);
+    bool works = fd >= 0;
+    while (works && (thread->bytes == 0 || !bench_crew_is_over(thread->crew))) {
+        works = pwrite(fd, thread->buffer, REPLICA_CHUNK_SIZE, 0) == (ssize_t)REPLICA_CHUNK_SIZE &&
+                pread(fd, thread->buffer, REPLICA_CHUNK_SIZE, 0) > 0 && ftruncate(fd, 0) == 0;
+        thread->bytes += works ? REPLICA_CHUNK_SIZE : 0;
+    }
+    if (fd >= 0)
+        close(fd);
+    return 0;
+}
+
 static int measure_cpus(const struct node_bench_options *options, int (*work)(struct bench_thread *thread),
                         struct node_bench_cpu *ret_rates)
 {
@@ -59,4 +78,9 @@ int node_bench_cpu_hashing(const struct node_bench_options *options, struct node
 int node_bench_cpu_encryption(const struct node_bench_options *options, struct node_bench_cpu *ret_rates)
 {
     return measure_cpus(options, seal_records, ret_rates);
+}
+
+int node_bench_cpu_mount(const struct node_bench_options *options, struct node_bench_cpu *ret_rates)
+{
+    return measure_cpus(options, copy_through_pages, ret_rates);
 }

@@ -9,6 +9,11 @@
  * fraction of what one of them allows, that one is the cause, and the network is not. */
 #define SATURATED 0.8
 
+/* A request to S3, at the slow end of its usual latency */
+#define BUCKET_LATENCY_S    0.1
+#define BUCKET_REQUEST_RATE 90e6
+#define DOWNLOAD_BYTES      (4u << 20) /* as the swarm requests them */
+
 enum resource { RESOURCE_CPU, RESOURCE_OWN_LIMIT, RESOURCE_PEER_LIMIT, RESOURCE_LINK, RESOURCE_DISK };
 
 /* Each connection has one thread, which does all the work for its bytes. */
@@ -104,7 +109,8 @@ static struct cause blame_disk(bool receives, struct node_bench_verdict *verdict
 {
     verdict->limit = "disk";
     PRINT(verdict->advice, "Put --data on a faster disk, such as local NVMe or several disks in RAID 0.%s",
-          receives ? "" : " Files in the page cache are sent without reading the disk.");
+          receives ? " Commits, warm and pin wait for the disk, but reads do not."
+                   : " Files in the page cache are sent without reading the disk.");
     return (struct cause){"this node's disk"};
 }
 
@@ -135,8 +141,8 @@ static const char *caveat_of(bool has_link, bool has_disk)
     return has_disk ? ", unless the link is slower" : ", unless the link or the disk is slower";
 }
 
-void node_bench_verdict(const struct node_bench_report *report, enum node_bench_direction direction,
-                        struct node_bench_verdict *ret_verdict)
+static void judge_transfer(const struct node_bench_report *report, enum node_bench_direction direction,
+                           bool is_read, struct node_bench_verdict *ret_verdict)
 {
     const struct node_bench_throughput *link = &report->link[direction];
     const bool receives = direction == NODE_BENCH_RECEIVE;
@@ -144,10 +150,12 @@ void node_bench_verdict(const struct node_bench_report *report, enum node_bench_
                               [RESOURCE_OWN_LIMIT] = link->own_limit,
                               [RESOURCE_PEER_LIMIT] = link->peer_limit,
                               [RESOURCE_LINK] = link->rate,
-                              [RESOURCE_DISK] = receives ? report->disk.write : report->disk.read};
+                              [RESOURCE_DISK] = is_read    ? 0
+                                                : receives ? report->disk.write
+                                                           : report->disk.read};
     const enum resource slowest = find_slowest(rates, &ret_verdict->rate);
     const struct cause cause = blame_resource(report, direction, slowest, ret_verdict);
-    const char *what = receives ? "Receiving from" : "Sending to";
+    const char *what = is_read ? "Reading in a mount from" : receives ? "Receiving from" : "Sending to";
     const char *peer = report->peer[0] != '\0' ? report->peer : "a peer";
     if (ret_verdict->rate == 0) {
         *ret_verdict = (struct node_bench_verdict){.limit = "unknown"};
@@ -157,5 +165,56 @@ void node_bench_verdict(const struct node_bench_report *report, enum node_bench_
     }
     PRINT(ret_verdict->text, "%s %s is limited to %s by %s%s.", what, peer,
           node_bench_rate_format(ret_verdict->rate).text, cause.text,
-          caveat_of(link->rate > 0, rates[RESOURCE_DISK] > 0));
+          caveat_of(link->rate > 0, is_read || rates[RESOURCE_DISK] > 0));
+}
+
+void node_bench_verdict(const struct node_bench_report *report, enum node_bench_direction direction,
+                        struct node_bench_verdict *ret_verdict)
+{
+    judge_transfer(report, direction, false, ret_verdict);
+}
+
+void node_bench_verdict_of_mount(const struct node_bench_report *report,
+                                 struct node_bench_verdict *ret_verdict)
+{
+    judge_transfer(report, NODE_BENCH_RECEIVE, true, ret_verdict);
+    if (report->mount.core == 0 || report->mount.core >= ret_verdict->rate)
+        return;
+    *ret_verdict =
+        (struct node_bench_verdict){.limit = "mount",
+                                    .rate = report->mount.core,
+                                    .advice = "Read with more threads, or mount with --read-only --preload."};
+    PRINT(ret_verdict->text,
+          "Reading in a mount is limited to about %s for each thread by the mount's page cache.",
+          node_bench_rate_format(ret_verdict->rate).text);
+}
+
+/* TLS encrypts each byte. An upload hashes it twice: for its content id, and for the request's signature. */
+void node_bench_verdict_of_bucket(const struct node_bench_report *report, enum node_bench_direction direction,
+                                  struct node_bench_verdict *ret_verdict)
+{
+    const bool uploads = direction == NODE_BENCH_SEND;
+    const double size = uploads ? (double)report->object_bytes : DOWNLOAD_BYTES;
+    const double window = report->bucket_requests * size / (BUCKET_LATENCY_S + size / BUCKET_REQUEST_RATE);
+    const double writing = report->disk.write > 0 ? report->disk.write_cpus / (double)report->disk.write : 0;
+    const double cpu = report->cpus / ((uploads ? 2 : 1) * cost_of(&report->hashing, report->cpus) +
+                                       cost_of(&report->encryption, report->cpus) + writing);
+    struct cause cause = {"this node's CPU, which hashes and encrypts the data"};
+    *ret_verdict = (struct node_bench_verdict){
+        .limit = "cpu", .rate = (uint64_t)cpu, .advice = "Give the node more CPUs."};
+    if (window < cpu) {
+        *ret_verdict = (struct node_bench_verdict){
+            .limit = "window",
+            .rate = (uint64_t)window,
+            .advice = "Raise --bucket-requests. Its default follows the memory and `ulimit -n`."};
+        PRINT(cause.text, "%u requests of %.0f MB/s after %.0f ms", report->bucket_requests,
+              BUCKET_REQUEST_RATE / 1e6, BUCKET_LATENCY_S * 1e3);
+    }
+    if (uploads && report->disk.write > 0 && report->disk.write < ret_verdict->rate) {
+        ret_verdict->rate = report->disk.write;
+        cause = blame_disk(true, ret_verdict);
+    }
+    PRINT(ret_verdict->text, "%s a bucket is limited to about %s by %s, unless the link is slower.",
+          uploads ? "Writing to" : "Reading from", node_bench_rate_format(ret_verdict->rate).text,
+          cause.text);
 }

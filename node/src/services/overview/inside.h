@@ -2,6 +2,7 @@
  *
  *   overview.c  rounds of questions, and the sheets that came back
  *   own.c       this node's own sheet
+ *   load.c      what limits this node's transfers, by the rules of bottleneck.c
  *   answer.c    what others are told of it
  *   copies.c    which contents are under way, and how many copies there are of each
  *   rarest.c    which chunk the fewest have
@@ -39,6 +40,12 @@ struct overview_counted {
     struct node_overview_content contents[NODE_SUBJECTS_MAX];
 };
 
+/* The counters at the last sample. */
+struct overview_totals {
+    uint64_t at_ms, received, uploaded, hits, misses, cpu;
+    unsigned cpus;
+};
+
 struct node_overview {
     struct node *node;
     struct overview_other *others; /* by store */
@@ -54,6 +61,8 @@ struct node_overview {
     /* this node */
     uint64_t looked_ms;
     struct node_sheet own;
+    struct overview_totals totals;
+    struct node_bottleneck_load load;
     /* answers given in this second */
     uint64_t answering_ms;
     unsigned answered;
@@ -67,6 +76,9 @@ bool overview_read(struct node_overview *overview, size_t i);
 
 /* own.c. Makes overview->own anew, unless that was done a moment ago. */
 void overview_own_look(struct node_overview *overview, uint64_t now_ms);
+
+/* load.c. The service's tick. */
+void overview_load_sample(void *self);
 
 /* answer.c. Whether that principal may know of what is in the volume. */
 bool overview_may_know(const struct node_overview *overview, const struct gossip_principal *principal,

@@ -327,7 +327,8 @@ static void on_receive(void *overview, const struct gossip_message *message)
     node_overview_heard(overview, message->from, message->type, message->payload, message->size);
 }
 
-const struct node_service NODE_OVERVIEW_SERVICE = {.module = NODE_MODULE_OVERVIEW, .receive = on_receive};
+const struct node_service NODE_OVERVIEW_SERVICE = {
+    .module = NODE_MODULE_OVERVIEW, .receive = on_receive, .tick = overview_load_sample};
 
 struct node_overview *node_get_overview(struct node *node)
 {

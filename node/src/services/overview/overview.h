@@ -10,6 +10,7 @@
 
 #include "daemon/shell/node.h"
 #include "gossip/swarm_report.h"
+#include "services/overview/bottleneck.h"
 
 #define NODE_SHEET_TRANSFERS_MAX 64   /* that a node tells of: those that stand still, and the largest */
 #define NODE_SHEET_PATH_MAX      1023 /* bytes; longer names are not told */
@@ -26,6 +27,7 @@ struct node_sheet {
     uint64_t saved_bytes; /* by the differences that the node has received since its start */
     uint64_t fetching;    /* contents */
     bool more;            /* there are transfers that it does not tell of */
+    enum node_bottleneck limit;
     size_t transfers_n;
     struct node_sheet_transfer transfers[NODE_SHEET_TRANSFERS_MAX];
 };
@@ -57,6 +59,10 @@ struct node_overview_content {
 };
 size_t node_overview_copies_count(struct node_overview *overview,
                                   struct node_overview_content ret_contents[NODE_SUBJECTS_MAX]);
+
+struct doctor_report;
+/* Says what has limited this node's last load, if there was one recently. */
+void node_overview_load_diagnose(const struct node_overview *overview, struct doctor_report *report);
 
 #define NODE_MODULE_OVERVIEW 64
 

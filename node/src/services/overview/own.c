@@ -32,6 +32,7 @@ void overview_own_look(struct node_overview *overview, uint64_t now_ms)
     overview->looked_ms = now_ms;
     gossip_swarm_status(swarm, &status);
     own->rates = gossip_swarm_report_rates(swarm, now_ms);
+    own->limit = overview->load.now;
     own->fetching = status.fetches;
     own->saved_bytes = status.saved_received_bytes;
     own->transfers_n =

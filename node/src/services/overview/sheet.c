@@ -69,6 +69,16 @@ static void code_transfer(struct replica_codec *c, struct node_sheet_transfer *t
         swarm->stall = stall < GOSSIP_STALL_N ? (enum gossip_swarm_stall)stall : GOSSIP_STALL_UNREACHABLE;
 }
 
+/* A newer version may know further limits. */
+static void code_limit(struct replica_codec *c, enum node_bottleneck *limit)
+{
+    uint64_t number = replica_codec_is_decoding(c) ? 0 : *limit;
+    if (replica_codec_has_more(c, number != 0))
+        replica_codec_uint(c, &number, NUMBER_MAX);
+    if (replica_codec_is_decoding(c))
+        *limit = number < NODE_BOTTLENECKS_N ? (enum node_bottleneck)number : NODE_BOTTLENECK_NONE;
+}
+
 struct sheet_message {
     uint64_t number;
     struct node_sheet *sheet;
@@ -96,6 +106,7 @@ static void code_sheet(struct replica_codec *c, struct sheet_message *message)
         replica_codec_end(c);
     }
     code_saved(c, &message->sheet->saved_bytes);
+    code_limit(c, &message->sheet->limit);
     replica_codec_end(c);
 }
 

@@ -135,6 +135,47 @@ static void the_meter_counts_only_its_test_after_the_warm_up(void **state)
     assert_int_equal(bench_flow_meter_read(&meter).connections, 1);
 }
 
+static void a_reader_is_limited_by_its_mount_and_not_by_the_disk(void **state)
+{
+    struct node_bench_report report = gpu_machine();
+    struct node_bench_verdict verdict;
+    (void)state;
+    report.disk = (struct node_bench_disk){.write = GB / 4, .write_cpus = 0.1};
+    report.mount.core = 4 * GB;
+    node_bench_verdict_of_mount(&report, &verdict);
+    assert_string_equal(verdict.text,
+                        "Reading in a mount from n1 is limited to 2.79 GiB/s (24.0 Gbit/s) by the link.");
+    report.mount.core = 2 * GB;
+    node_bench_verdict_of_mount(&report, &verdict);
+    assert_string_equal(verdict.limit, "mount");
+    assert_int_equal(verdict.rate, 2 * GB);
+}
+
+static void expect_bucket(const struct node_bench_report *report, enum node_bench_direction direction,
+                          const char *limit, uint64_t megabytes)
+{
+    struct node_bench_verdict verdict;
+    node_bench_verdict_of_bucket(report, direction, &verdict);
+    assert_string_equal(verdict.limit, limit);
+    assert_int_equal(verdict.rate / 1000000, megabytes);
+}
+
+static void a_bucket_is_limited_by_the_window_the_disk_or_hashing(void **state)
+{
+    struct node_bench_report report = gpu_machine();
+    (void)state;
+    report.object_bytes = 16 << 20;
+    report.bucket_requests = 32;
+    expect_bucket(&report, NODE_BENCH_RECEIVE, "window", 915);
+    expect_bucket(&report, NODE_BENCH_SEND, "window", 1874);
+    report.bucket_requests = 512;
+    expect_bucket(&report, NODE_BENCH_RECEIVE, "window", 14648);
+    expect_bucket(&report, NODE_BENCH_SEND, "disk", 10000);
+    report.cpus = 2;
+    expect_bucket(&report, NODE_BENCH_RECEIVE, "cpu", 1739);
+    expect_bucket(&report, NODE_BENCH_SEND, "cpu", 1212);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -143,6 +184,8 @@ int main(void)
         cmocka_unit_test(a_link_test_that_saturates_the_cpus_does_not_blame_the_network),
         cmocka_unit_test(a_rate_limit_is_blamed_only_if_the_link_comes_near_it),
         cmocka_unit_test(what_was_not_measured_is_a_caveat),
+        cmocka_unit_test(a_reader_is_limited_by_its_mount_and_not_by_the_disk),
+        cmocka_unit_test(a_bucket_is_limited_by_the_window_the_disk_or_hashing),
         cmocka_unit_test(rates_have_three_significant_digits),
         cmocka_unit_test(the_meter_counts_only_its_test_after_the_warm_up),
     };

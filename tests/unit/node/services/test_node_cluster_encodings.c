@@ -278,6 +278,13 @@ static void test_overview_sheet(void **state)
     assert_int_equal(node_sheet_read(older, sizeof older, &number, &value, &haves), 0);
     node_sheet_pack(&again, number, &value, may_know, NULL, &haves);
     expect_hex(&again, WITH_SAVED_BYTES);
+    struct replica_buffer limited = {0};
+    value = (struct node_sheet){.limit = NODE_BOTTLENECK_THROTTLED};
+    node_sheet_pack(&limited, 9, &value, may_know, NULL, &(struct node_sheet_haves){.n = 0});
+    expect_hex(&limited, "9909000000c290900007");
+    assert_int_equal(
+        node_sheet_read((const uint8_t *)"\x99\x09\0\0\0\xc2\x90\x90\0\x7f", 10, &number, &value, &haves), 0);
+    assert_int_equal(value.limit, NODE_BOTTLENECK_NONE);
 }
 
 static void test_audit_head(void **state)

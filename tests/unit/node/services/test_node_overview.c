@@ -103,7 +103,7 @@ static void later_versions_are_understood(void **state)
     struct replica_buffer bytes;
     (void)state;
     replica_buffer_init(&bytes);
-    replica_pack_array(&bytes, 9);
+    replica_pack_array(&bytes, 10);
     replica_pack_uint(&bytes, 42);
     for (int i = 0; i < 3; i++)
         replica_pack_uint(&bytes, 1);
@@ -121,12 +121,14 @@ static void later_versions_are_understood(void **state)
     replica_pack_cstr(&bytes, "new");
     replica_pack_array(&bytes, 0);
     replica_pack_uint(&bytes, 3 /* saved bytes */);
+    replica_pack_uint(&bytes, NODE_BOTTLENECK_DISK);
     replica_pack_map(&bytes, 0);
     read_back(&bytes);
     assert_int_equal(got.transfers_n, 1);
     assert_string_equal(got.transfers[0].path, "");
     assert_int_equal(got.transfers[0].swarm.saved_bytes, 2);
     assert_int_equal(got.saved_bytes, 3);
+    assert_int_equal(got.limit, NODE_BOTTLENECK_DISK);
     assert_int_equal(got.transfers[0].swarm.stall, GOSSIP_STALL_UNREACHABLE);
     replica_buffer_close(&bytes);
 }

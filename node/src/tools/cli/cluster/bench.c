@@ -99,10 +99,14 @@ static void print_result(const struct cli_value *result)
     print_disk(result);
     print_cpu(result, "hashing", "");
     print_cpu(result, "encryption", cli_value_bool(result, "encrypts") ? "" : "; unused (--data-plain)");
+    print_cpu(result, "mount", "; estimated");
     print_link(result);
     printf("\n");
     print_verdict(result, "receive");
     print_verdict(result, "send");
+    print_verdict(result, "mount_read");
+    print_verdict(result, "bucket_read");
+    print_verdict(result, "bucket_write");
 }
 
 static bool has_figure(const struct cli_value *map, const char *part, const char *key)

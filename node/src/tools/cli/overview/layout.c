@@ -6,7 +6,7 @@
 
 #define GAP        2 /* between columns */
 #define HEAD_ROWS  2 /* what the cluster does; what is wrong */
-#define FIELDS_MAX 8
+#define FIELDS_MAX 9
 
 /* Tables */
 
@@ -26,8 +26,9 @@ static const struct column VOLUMES[FIELDS_MAX] = {
 static const struct column NODES[FIELDS_MAX] = {
     {"NODE", 14, 40, 2, 0, SCREEN_LEFT},      {"STATE", 7, 7, 0, 0, SCREEN_LEFT},
     {"RECEIVES", 12, 12, 0, 0, SCREEN_RIGHT}, {"SENDS", 12, 12, 0, 0, SCREEN_RIGHT},
-    {"FETCHES", 7, 7, 0, 0, SCREEN_RIGHT},    {"ZONE", 8, 30, 1, 0, SCREEN_LEFT},
-    {"VERSION", 10, 10, 0, 100, SCREEN_LEFT}, {"SAVED", 10, 10, 0, 100, SCREEN_RIGHT},
+    {"FETCHES", 7, 7, 0, 0, SCREEN_RIGHT},    {"ZONE", 6, 30, 1, 0, SCREEN_LEFT},
+    {"VERSION", 10, 10, 0, 100, SCREEN_LEFT}, {"SAVED", 10, 10, 0, 104, SCREEN_RIGHT},
+    {"LIMIT", 10, 10, 0, 0, SCREEN_LEFT},
 };
 static const struct column TRANSFERS[FIELDS_MAX] = {
     {"TRANSFER", 22, 80, 2, 0, SCREEN_END}, {"TO", 10, 20, 1, 0, SCREEN_LEFT},
@@ -122,6 +123,7 @@ static void fill_node(const struct layout *layout, const struct model *model, si
     snprintf(row->texts[6], TEXT_MAX, "%s", node->version);
     if (node->saved_bytes > 0)
         cli_format_size(node->saved_bytes, row->texts[7]);
+    snprintf(row->texts[8], TEXT_MAX, "%s", node->limit);
     if (strcmp(node->state, "alive") != 0)
         row->style = strcmp(node->state, "left") == 0 ? SCREEN_FAINT : SCREEN_ALARM;
     else if (!node->answered)

@@ -58,6 +58,7 @@ static void read_node(const struct cli_value *map, struct model_node *node)
     snprintf(node->zone, sizeof node->zone, "%s", cli_value_label(map, "zone"));
     snprintf(node->state, sizeof node->state, "%s", cli_value_label(map, "state"));
     snprintf(node->version, sizeof node->version, "%s", cli_value_label(map, "version"));
+    snprintf(node->limit, sizeof node->limit, "%s", cli_value_label(map, "limit"));
     node->receive_rate = cli_value_number(map, "receive_rate");
     node->send_rate = cli_value_number(map, "send_rate");
     node->saved_bytes = cli_value_number(map, "saved_bytes");

@@ -24,7 +24,7 @@ struct model_transfer {
 };
 
 struct model_node {
-    char name[MODEL_NAME], zone[MODEL_NAME], state[MODEL_NAME], version[MODEL_NAME];
+    char name[MODEL_NAME], zone[MODEL_NAME], state[MODEL_NAME], version[MODEL_NAME], limit[MODEL_NAME];
     uint64_t receive_rate, send_rate, fetching, age_ms, saved_bytes;
     bool answered;
 };

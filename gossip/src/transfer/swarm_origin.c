@@ -64,8 +64,12 @@ void swarm_origin_identify(struct gossip_swarm *swarm, struct swarm_holder *hold
         swarm->no_memory = true;
     else
         *peer->scoped = *from;
-    if (!is_trusted(swarm, holder->fetch, from))
-        holder->state = SWARM_BAD;
+    if (is_trusted(swarm, holder->fetch, from))
+        return;
+    holder->state = SWARM_BAD;
+    REPLICA_LIST_EACH (struct swarm_request, request, &holder->fetch->requests, in_fetch)
+        if (request->holder == holder && request->kind != SWARM_PIECE_CONNECT)
+            swarm_peer_request_release(swarm, request, true);
 }
 
 void swarm_origin_permit(struct gossip_swarm *swarm, const struct swarm_holder *holder)

@@ -302,8 +302,9 @@ void swarm_source_on_piece(struct gossip_swarm *swarm, const struct gossip_swarm
             REPLICA_E_MISMATCH) /* Other errors of a piece that was not requested do not matter. */
             failed(swarm, fetch, event, false, update);
     } else {
-        swarm_origin_identify(swarm, request->holder, event->message.from);
+        struct swarm_holder *holder = request->holder;
         swarm_peer_request_release(swarm, request, false);
+        swarm_origin_identify(swarm, holder, event->message.from);
         failed(swarm, fetch, event, true, update);
     }
 }

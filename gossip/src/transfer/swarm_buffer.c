@@ -59,6 +59,12 @@ static void note_waiting(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     fetch->progress_ms = swarm->now_ms;
 }
 
+bool swarm_buffer_is_short(const struct gossip_swarm *swarm)
+{
+    const struct replica_buffer_status buffer = replica_contents_buffer_status(swarm->contents);
+    return buffer.consumed > buffer.limit * 3 / 8;
+}
+
 bool swarm_buffer_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
     const enum replica_write_mode mode = update_mode(swarm, fetch);
@@ -73,7 +79,7 @@ bool swarm_buffer_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
         return is_urgent || taken < buffer.limit / 2;
     /* A second of the disk's work bridges the latency of the next request. */
     if (taken < buffer.limit / 4 &&
-        (mode == REPLICA_WRITE_AWAITED ? buffer.awaited <= buffer.disk_rate : !fetch->large->has_lost))
+        (mode == REPLICA_WRITE_AWAITED ? buffer.awaited <= buffer.disk_rate : !swarm_buffer_is_short(swarm)))
         return true;
     if (buffer.is_bottleneck)
         end_prefetching(fetch->large);

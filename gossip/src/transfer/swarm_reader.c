@@ -94,7 +94,7 @@ static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch
 {
     const struct swarm_large *large = fetch->large;
     if (is_volume_read_out_of_order(swarm, fetch))
-        return false;
+        return swarm_buffer_is_short(swarm);
     return large->began_at_end || large->present < large->read_at / 2;
 }
 

@@ -29,7 +29,7 @@ uint32_t gossip_swarm_window_chunks(uint64_t cache_bytes)
 bool swarm_space_is_transient(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     return fetch->large != NULL && !swarm_fetch_is_wanted_whole(fetch) &&
-           (fetch->large->has_lost ||
+           (fetch->large->has_lost || swarm_buffer_is_short(swarm) ||
             (swarm->cache_bytes > 0 && fetch->content.length >= swarm->cache_bytes));
 }
 

@@ -9,8 +9,8 @@ struct replica_behind_options {
     uint64_t limit;                    /* bytes of the buffer */
     uint64_t window;                   /* bytes that may be dirty until the disk's rate has been measured */
     uint64_t (*now_us)(void *context); /* a monotonic clock */
-    /* While the disk is behind, this is called before each writeback, and may wait briefly for a sync. It may be NULL. */
-    void (*yield)(void *context);
+    /* While the disk is behind, this is called before each writeback, and may wait for a sync. It may be NULL. */
+    void (*yield)(void *context, uint64_t most_us);
     void *context;
 };
 

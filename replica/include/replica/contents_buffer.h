@@ -41,7 +41,7 @@ struct replica_buffer_ops {
                      enum replica_write_mode mode);
     uint64_t (*visit)(struct replica_contents *contents, const struct replica_content_id *id,
                       struct replica_range range, bool consumes);
-    /* If consumed chunks take over half of the buffer, it drops the oldest one that is not held. */
+    /* Drops the oldest consumed chunk that is not held, if these take over half of the buffer, or that is nearly full. */
     bool (*drop)(struct replica_contents *contents, struct replica_chunk_name *ret_chunk);
 };
 

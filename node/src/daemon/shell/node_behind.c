@@ -8,7 +8,6 @@
 #include <time.h>
 
 #define THREADS_MIN  3                    /* Two may be waiting for writeback. */
-#define YIELD_MS     50                   /* about the time that the queued batches take */
 #define FIRST_WINDOW ((uint64_t)32 << 20) /* that of a cloud boot disk */
 
 struct report {
@@ -25,12 +24,14 @@ static uint64_t read_clock_us(void *context)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-/* A sync is a series of small writes, and each of them would wait behind another batch. */
-static void yield_to_sync(void *context)
+/* A sync is a series of small writes, and each of them would wait behind another batch. Meanwhile the journal
+ * would also block writes to the log. */
+static void yield_to_sync(void *context, uint64_t most_us)
 {
     const struct node *node = context;
-    const uint64_t sync = node_syncer_current(node->syncer), until_ms = node_now_ms() + YIELD_MS;
-    while (sync != 0 && node_syncer_current(node->syncer) == sync && node_now_ms() < until_ms)
+    const uint64_t sync = node_syncer_current(node->syncer), until_ms = node_now_ms() + most_us / 1000;
+    while (((sync != 0 && node_syncer_current(node->syncer) == sync) || node->flush.is_running) &&
+           node_now_ms() < until_ms)
         nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
 }
 

@@ -8,7 +8,9 @@
 static void run_flush(struct node_job *job)
 {
     struct node_flush *flush = (struct node_flush *)job;
+    flush->is_running = true;
     flush->code = replica_contents_flush(flush->node->store->contents);
+    flush->is_running = false;
 }
 
 /* A failure is final, so the next sync reports it like one of its own. */
@@ -28,7 +30,8 @@ void node_flush_look(struct node *node)
         flush->at_ms = node_now_ms() + FLUSH_MS;
     if (node_now_ms() < flush->at_ms || node->failed != 0 || node->workers == NULL)
         return;
-    *flush =
-        (struct node_flush){.job = {.run = run_flush, .done = flushed}, .node = node, .at_ms = UINT64_MAX};
+    flush->job = (struct node_job){.run = run_flush, .done = flushed};
+    flush->node = node;
+    flush->at_ms = UINT64_MAX;
     node_workers_submit(node->workers, &flush->job);
 }

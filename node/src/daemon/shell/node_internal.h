@@ -240,6 +240,7 @@ struct node_flush {
     struct node_job job;
     struct node *node;
     uint64_t at_ms; /* the earliest time of the next flush */
+    atomic_bool is_running;
     int code;
 };
 void node_flush_look(struct node *node); /* each second */

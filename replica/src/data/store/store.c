@@ -171,7 +171,8 @@ struct replica_contents_status replica_contents_status(struct replica_contents *
     struct replica_contents_status status = {.releasing = atomic_load(&store->releasing),
                                              .missing = store->missing};
     pthread_mutex_lock(&store->lock);
-    status.needs_flush = store->needs_flush || store->loaded_chunks > STORE_LOADED_CHUNKS_MAX;
+    status.needs_flush = (store->needs_flush && !store_behind_is_overdrawn(store)) ||
+                         store->loaded_chunks > STORE_LOADED_CHUNKS_MAX;
     pthread_mutex_unlock(&store->lock);
     return status;
 }

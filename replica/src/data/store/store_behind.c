@@ -13,6 +13,8 @@
 #define QUEUED_PARTS 4 /* The device gets this part of the window, in two batches. */
 #define BATCH_MIN    8 /* Fewer chunks are not worth waking a thread; the next flush writes them. */
 #define BATCH_MAX    64
+#define YIELD_CHUNKS 4
+#define YIELD_US_MAX 2000000
 /* Only on a disk with a larger window do arrivals pass the buffered chunks. The writing threads alone could not catch up there. */
 #define PASSING_CHUNKS 128
 /* A write that takes this long has waited for the journal, or for other programs' dirty pages. Arrivals then avoid the
@@ -51,6 +53,11 @@ static uint64_t free_chunks(const struct store_behind *behind)
     return replica_excess(window_chunks(behind), behind->writing_n + behind->dirty_n + behind->started_n);
 }
 
+bool store_behind_is_overdrawn(const struct store *store)
+{
+    return store->behind.dirty_n > window_chunks(&store->behind);
+}
+
 /* A sum of the written bytes, which decays with the time for which the disk is busy. */
 static void measure_disk(struct store *store, size_t chunks)
 {
@@ -62,10 +69,11 @@ static void measure_disk(struct store *store, size_t chunks)
     behind->measured_us = now_us;
 }
 
-/* The size of the batch that may start now, or 0. */
+/* The size of the batch that may start now, or 0. The queue starts short, because the first window is only a guess. */
 static size_t due_batch(const struct store_behind *behind)
 {
-    const uint64_t queued = replica_max(window_chunks(behind) / QUEUED_PARTS, 1);
+    const uint64_t queued =
+        replica_clamp(window_chunks(behind) / QUEUED_PARTS, 1, 1 + behind->batches_begun - behind->batches.n);
     const uint64_t most = replica_clamp(queued / 2, 1, BATCH_MAX), n = replica_min(behind->dirty_n, most);
     return n >= replica_min(most, BATCH_MIN) && behind->started_n + n <= queued ? n : 0;
 }
@@ -120,6 +128,7 @@ static int write_to_page_cache(struct store *store, struct store_item *item, uin
 int store_behind_receive(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
 {
     while (store->behind.is_running && !store->behind.has_failed && item->mode != REPLICA_WRITE_THROUGH) {
+        measure_disk(store, 0);
         const bool is_direct = is_keeping_up(store);
         if (store_buffer_find(store, item, chunk) != NULL)
             return 0;
@@ -159,21 +168,34 @@ static int pass_over(struct store *store, const struct batch *batch, bool waits)
     return rv == REPLICA_E_REFUSED ? 0 : rv;
 }
 
+/* A sync gets as much time as the device's queue takes, or as a few chunks do. */
+static void yield_disk(struct store *store)
+{
+    const struct store_behind *behind = &store->behind;
+    const uint64_t chunk_us = WINDOW_US * REPLICA_CHUNK_SIZE / (behind->window + 1);
+    if (store->buffer.used == 0 || behind->options.yield == NULL)
+        return;
+    pthread_mutex_unlock(&store->lock);
+    behind->options.yield(behind->options.context,
+                          replica_clamp(YIELD_CHUNKS * chunk_us, WINDOW_US / QUEUED_PARTS, YIELD_US_MAX));
+    pthread_mutex_lock(&store->lock);
+}
+
 /* The kernel reports an error only once, so it has to fail the store here, as it would in a sync. */
 static void write_batch_back(struct store *store, size_t n)
 {
     struct store_behind *behind = &store->behind;
-    struct batch batch = {.number = behind->batches_begun++, .n = n};
+    struct batch batch = {.n = n};
     for (size_t i = 0; i < n; i++)
         batch.chunks[i] = behind->dirty[behind->first++ % STORE_DIRTY_MAX];
     behind->dirty_n -= n;
     behind->started_n += n;
+    yield_disk(store);
+    batch.number = behind->batches_begun++;
     measure_disk(store, 0);
     replica_list_append(&behind->batches, &batch.link);
     wake_thread(store);
     pthread_mutex_unlock(&store->lock);
-    if (store->buffer.is_in_use && behind->options.yield != NULL)
-        behind->options.yield(behind->options.context);
     (void)pass_over(store, &batch, false);
     const int rv = pass_over(store, &batch, true);
     pthread_mutex_lock(&store->lock);

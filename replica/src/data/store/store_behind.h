@@ -17,7 +17,8 @@ struct store_item;
 struct store_buffered {
     struct replica_slot slot;
     struct replica_link link; /* in a queue, unless it is being written; or among the spares */
-    struct replica_link consumed;
+    struct replica_link unread, consumed; /* At most one of them is linked. */
+    uint64_t arrived_at;                  /* buffer->reads at that time */
     struct store_item *item; /* NULL: it has left the buffer, but a thread still uses its bytes. */
     uint32_t chunk, size, users;
     bool is_reserved; /* It counts in store->reserved. */
@@ -27,7 +28,8 @@ struct store_buffered {
 struct store_buffer {
     struct replica_table chunks;
     struct replica_list awaited, others; /* the queues for the disk */
-    struct replica_list consumed, spares;
+    struct replica_list unread, consumed, spares;
+    uint64_t reads; /* chunks that were read for the first time */
     uint64_t used; /* allocations that are not spare */
     uint64_t reserved, written, dropped;
     uint64_t since_us, behind_us;
@@ -75,6 +77,8 @@ struct store_behind {
 
 uint64_t store_behind_now_us(const struct store *store);
 uint64_t store_behind_disk_rate(const struct store *store);
+/* Whether the window has shrunk below what is dirty, so that a flush would fill the device's queue. */
+bool store_behind_is_overdrawn(const struct store *store);
 /* Buffers or writes a chunk of a large content, and releases the lock in between. */
 int store_behind_receive(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
 void store_behind_note_dirty(struct store *store, uint64_t file, uint32_t chunk);

@@ -93,6 +93,8 @@ static int insert_chunk(struct store *store, struct store_item *item, struct sto
     if (replica_table_add(&store->buffer.chunks, &buffered->slot, hash_chunk(item, buffered->chunk)) != 0)
         return REPLICA_E_NOMEM;
     replica_list_append(queue_of(store, item->mode), &buffered->link);
+    replica_list_append(&store->buffer.unread, &buffered->unread);
+    buffered->arrived_at = store->buffer.reads;
     buffered->item = item;
     buffered->users++;
     buffered->is_reserved = true;
@@ -133,6 +135,7 @@ static void remove_chunk(struct store *store, struct store_buffered *buffered, u
     replica_table_remove(&store->buffer.chunks, &buffered->slot);
     replica_list_remove(queue_of(store, buffered->item->mode), &buffered->link);
     replica_list_remove(&store->buffer.consumed, &buffered->consumed);
+    replica_list_remove(&store->buffer.unread, &buffered->unread);
     *total += buffered->size;
     buffered->item->buffered -= buffered->size;
     buffered->item = NULL;
@@ -236,6 +239,23 @@ static void set_write_mode(struct replica_contents *contents, const struct repli
     pthread_mutex_unlock(&store->lock);
 }
 
+/* A chunk that half a buffer of others has overtaken was prefetched in vain, and counts as consumed too. */
+static void consume_chunk(struct store *store, struct store_buffered *buffered)
+{
+    struct store_buffer *buffer = &store->buffer;
+    buffer->reads += replica_list_is_linked(&buffered->unread);
+    replica_list_remove(&buffer->unread, &buffered->unread);
+    replica_list_remove(&buffer->consumed, &buffered->consumed);
+    replica_list_append(&buffer->consumed, &buffered->consumed);
+    REPLICA_LIST_EACH (struct store_buffered, oldest, &buffer->unread, unread) {
+        if ((buffer->reads - oldest->arrived_at) * REPLICA_CHUNK_SIZE <= limit_of(store) / 2)
+            break;
+        replica_list_remove(&buffer->unread, &oldest->unread);
+        if (oldest->item->mode == REPLICA_WRITE_BEHIND)
+            replica_list_append(&buffer->consumed, &oldest->consumed);
+    }
+}
+
 static uint64_t visit_range(struct replica_contents *contents, const struct replica_content_id *id,
                             struct replica_range range, bool consumes)
 {
@@ -249,13 +269,18 @@ static uint64_t visit_range(struct replica_contents *contents, const struct repl
     for (uint32_t chunk = range.first; chunk < end && store_range_has(range, chunk); chunk++) {
         struct store_buffered *buffered = store_buffer_find(store, item, chunk);
         bytes += buffered == NULL ? 0 : buffered->size;
-        if (buffered != NULL && consumes) {
-            replica_list_remove(&store->buffer.consumed, &buffered->consumed);
-            replica_list_append(&store->buffer.consumed, &buffered->consumed);
-        }
+        if (buffered != NULL && consumes)
+            consume_chunk(store, buffered);
     }
     pthread_mutex_unlock(&store->lock);
     return bytes;
+}
+
+/* Readers that wait can take more than their half. The last chunks stay in any case, because they are about to be used. */
+static bool has_excess(const struct store *store)
+{
+    const uint64_t limit = limit_of(store) / REPLICA_CHUNK_SIZE;
+    return store->buffer.consumed.n > (store->buffer.used > limit - limit / 8 ? limit / 8 : limit / 2);
 }
 
 static bool drop_consumed(struct replica_contents *contents, struct replica_chunk_name *ret_chunk)
@@ -266,7 +291,7 @@ static bool drop_consumed(struct replica_contents *contents, struct replica_chun
         return false;
     pthread_mutex_lock(&store->lock);
     REPLICA_LIST_EACH (struct store_buffered, buffered, &store->buffer.consumed, consumed) {
-        if (is_found || store->buffer.consumed.n * REPLICA_CHUNK_SIZE <= limit_of(store) / 2)
+        if (is_found || !has_excess(store))
             break;
         is_found = buffered->users == 1 && buffered->item->bases == 0 &&
                    !store_evict_is_held(buffered->item, buffered->chunk);

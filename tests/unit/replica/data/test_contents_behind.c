@@ -159,7 +159,8 @@ static void only_consumed_chunks_without_a_hold_are_dropped(void **state)
     assert_true(contents->ops->buffer->drop(contents, &dropped));
     assert_int_equal(dropped.index, 4);
     assert_int_equal(read_chunk(4), REPLICA_E_ABSENT);
-    assert_false(contents->ops->buffer->drop(contents, &dropped));
+    assert_int_equal(replica_contents_buffer_status(contents).consumed,
+                     5 * CHUNK); /* 2 and 7 were overtaken. */
     replica_contents_unhold(&hold);
 }
 

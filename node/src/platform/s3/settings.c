@@ -50,8 +50,9 @@ int s3_settings_parse_count(const char *text, const char *what, unsigned *ret_co
 
 static int read_region(const struct s3_profile *profile, struct s3_settings *settings, struct s3_error *error)
 {
-    const char *variable = s3_profile_variable("AWS_REGION") != NULL ? "AWS_REGION" : "AWS_DEFAULT_REGION";
-    const char *region = s3_profile_setting(profile, variable, "region");
+    const bool has_own = profile->is_explicit && s3_profile_setting(profile, NULL, "region") != NULL;
+    const char *region = has_own ? NULL : s3_profile_variable("AWS_REGION");
+    region = region != NULL ? region : s3_profile_setting(profile, "AWS_DEFAULT_REGION", "region");
     if (region != NULL && !s3_settings_is_region(region))
         return s3_error_set(error, S3_E_INVALID,
                             "the region (AWS_REGION or region) must be a name like eu-west-1, not \"%s\"",

@@ -128,6 +128,28 @@ class Passthrough(Case):
                 with self.open(second) as other, self.open(first) as same:
                     self.assertEqual([self.has_passthrough(file, self.data["table"]) for file in (other, same)], [True, False])
 
+    @remora.full("it waits for releases to expire")
+    def test_a_mapping_without_a_descriptor_keeps_its_release(self):
+        def deploy():
+            release = os.path.realpath(f"{self.top}/@current")
+            self.voter.cli("put", "-f", "v", "-", "stamp", input=release.encode())
+            self.voter.cli("tag", "v", "moving", "--force", "--wait")
+            return release
+
+        libc = ctypes.CDLL(None)  # Python's own mappings keep a descriptor.
+        libc.mmap.restype = ctypes.c_void_p
+        self.voter.cli("tag", "v", "moving")
+        self.mount("--follow", "--preload", volume="v@moving", settings=("--deploy-grace", "0"))
+        with self.open("@current/table") as file:
+            address = libc.mmap(None, LARGE, mmap.PROT_READ, mmap.MAP_PRIVATE, file.fileno(), ctypes.c_long(0))
+        used = deploy()
+        for _ in range(3):
+            unused = deploy()
+            remora.wait_for("an unused release expires", lambda: not os.path.exists(f"{unused}/table"))
+            self.assertTrue(os.path.exists(f"{used}/table"))
+        libc.munmap(ctypes.c_void_p(address), LARGE)
+        remora.wait_for("the release expires", lambda: not os.path.exists(f"{used}/table"))
+
     def test_cold_reads_of_a_model_file_bypass_the_page_cache(self):
         self.mount()
         for name, bypasses in (SHARDS[0], True), ("table", False):

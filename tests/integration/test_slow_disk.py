@@ -45,6 +45,15 @@ class SlowCache(unittest.TestCase):
         self.cache.cli("warm", "v", "/f", "--wait")
         self.assertTrue(any(path.read_bytes() == DATA for path in pathlib.Path(self.cache.data).glob("**/data/*/*")))
 
+    @remora.full("it takes as long as the first case")
+    def test_a_preload_does_not_wait_for_the_disk(self):
+        self.disk.set_rate(float("inf"))
+        self.cache.cli("umount", str(self.file.parent))
+        self.cache.cli("mount", "v", str(self.file.parent), "--read-only", "--preload")
+        self.disk.set_rate(1)
+        self.assertTrue(self.file.read_bytes() == DATA)
+        self.assertGreater(self.metric("dropped_bytes_total"), 0)
+
 
 if __name__ == "__main__":
     unittest.main()

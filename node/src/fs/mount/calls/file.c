@@ -358,7 +358,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         node_file_lease_charge(inode->file, (uint64_t)fuse_req_ctx(req)->pid);
         if (!mount_file_may_write(info))
             node_file_use_open(inode->file);
-        if (!mount_file_may_write(info) && !(info->flags & O_DIRECT))
+        if (!mount->options.read_only && !mount_file_may_write(info) && !(info->flags & O_DIRECT))
             mount_pages_fill(mount, inode);
         mount_defer_on_open(inode, info);
         info->fh = mount_request;

@@ -155,6 +155,7 @@ void mount_inodes_forget(struct mount_inodes *inodes, uint64_t number, uint64_t 
     pthread_mutex_lock(&inodes->lock);
     inode = find_id(inodes, number);
     if (inode != NULL && inode != &inodes->root) {
+        inode->is_probed = false;
         inode->lookups -= lookups < inode->lookups ? lookups : inode->lookups;
         inodes_saved_lookups(inodes, inode);
         inodes_free_if_unused(inodes, inode);

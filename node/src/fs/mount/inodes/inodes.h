@@ -120,6 +120,7 @@ struct mount_inode {
     _Atomic enum mount_standing standing;
     _Atomic bool is_reported; /* A refused write to the stale inode has been logged. */
     bool is_retained;
+    bool is_probed;            /* The kernel has not forgotten it since it was asked to (versions.c). */
     bool is_followed;          /* It may be between two names (shared_follow.h). */
     _Atomic bool is_misplaced; /* The kernel has the directory under a former name (shared_walk.c). */
     bool has_lost_creation;    /* It became stale before its first commit. */

@@ -21,6 +21,7 @@
 #define HEX_SIZE  (2 * REPLICA_ID_SIZE)
 #define NAME_SIZE (1 + HEX_SIZE) /* of "@TREE" */
 #define UNUSED_MS 1000           /* The first lookup of the link may be under way during the switch. */
+#define PROBE_MS  3000           /* for the kernel to forget an unused directory */
 
 struct mount_trees {
     size_t n; /* at most REPLICA_VIEWS_MAX */
@@ -34,6 +35,8 @@ struct mount_trees {
 struct kept_tree {
     struct replica_id id;
     uint64_t used_ms;
+    uint64_t probed_ms; /* when the kernel was asked to drop its directory; 0: not since used_ms */
+    bool was_mapped;    /* at the last probe */
 };
 
 /* Names and labels */
@@ -285,7 +288,7 @@ static struct kept_tree *find_kept(struct node_mount *mount, const struct replic
 /* Without memory the tree has no record, and so does not expire yet. */
 static void renew(struct node_mount *mount, const struct replica_id *tree)
 {
-    const struct kept_tree now = {*tree, node_now_ms()};
+    const struct kept_tree now = {.id = *tree, .used_ms = node_now_ms()};
     struct kept_tree *kept = find_kept(mount, tree);
     if (kept != NULL)
         *kept = now;
@@ -385,14 +388,45 @@ static uint64_t grace_ms(const struct node_mount *mount)
                : UNUSED_MS;
 }
 
+/* Lock of inodes held. A mapping with passthrough has no handle, but it pins the directories above its file. So before a tree
+ * expires, the kernel is asked to drop the tree's name, and the tree stays unless the kernel then forgets its directory. Returns
+ * whether the tree expires now. `top` is that directory, or NULL. */
+static bool probe(struct kept_tree *kept, struct mount_inode *top, bool *ret_drops_name)
+{
+    const uint64_t now_ms = node_now_ms();
+    const bool is_pinned = top != NULL && top->lookups > 0 && (kept->probed_ms == 0 || top->is_probed);
+    if (!is_pinned && !kept->was_mapped)
+        return true;
+    if (is_pinned && kept->probed_ms == 0) {
+        kept->probed_ms = now_ms;
+        top->is_probed = *ret_drops_name = true;
+    } else if (!is_pinned || now_ms >= kept->probed_ms + PROBE_MS) {
+        *kept = (struct kept_tree){.id = kept->id, .used_ms = now_ms, .was_mapped = is_pinned};
+    }
+    return false;
+}
+
+static void drop_name(struct node_mount *mount, const char *name)
+{
+    struct replica_buffer root = {0};
+    mount_cache_begin_change(mount);
+    mount_inodes_cached_outdate(&mount->inodes, &mount->inodes.root, name);
+    mount_inodes_cached_path(&mount->inodes, (struct replica_path){"", 0}, &root);
+    mount_cache_end_change(mount, &root);
+    replica_buffer_close(&root);
+}
+
 /* The time of a tree starts again after a restart, and while the mount still shows the tree. */
 static bool has_expired(struct node_mount *mount, const struct replica_view *shown,
                         const struct replica_view *view)
 {
     const struct replica_id tree = tree_of(view), current = tree_of(shown);
-    bool expired = false;
+    char name[NAME_SIZE + 1] = "@";
+    bool expired = false, drops_name = false;
     if (!has_same_root(mount, view))
         return true;
+    replica_id_format(&tree, name + 1);
+    struct mount_inode *top = mount_inodes_find(&mount->inodes, (struct replica_path){name, NAME_SIZE});
     pthread_mutex_lock(&mount->inodes.lock);
     struct kept_tree *kept = find_kept(mount, &tree);
     if (kept == NULL)
@@ -400,10 +434,15 @@ static bool has_expired(struct node_mount *mount, const struct replica_view *sho
     if (kept == NULL || replica_id_equal(&tree, &current))
         renew(mount, &tree);
     else
-        expired = node_now_ms() >= kept->used_ms + grace_ms(mount);
+        expired = node_now_ms() >= kept->used_ms + grace_ms(mount) &&
+                  (!mount->passes || probe(kept, top, &drops_name));
     if (expired)
         forget(mount, kept);
     pthread_mutex_unlock(&mount->inodes.lock);
+    if (top != NULL)
+        mount_inodes_leave(&mount->inodes, top);
+    if (drops_name)
+        drop_name(mount, name);
     return expired;
 }
 

@@ -93,10 +93,12 @@ enum swarm_race { SWARM_RACE_OFF, SWARM_RACE_TRIAL, SWARM_RACE_ON };
 
 struct swarm_import_pace {
     struct request_window window; /* ranges and blocks that may be in flight */
-    uint32_t importers;   /* of this zone beside this node, in the fetch that was planned last */
+    uint32_t importers;   /* of this zone beside this node, in the fetches that were planned lately */
     uint32_t job_ms;      /* what a download takes, smoothed; 0: not known */
     uint64_t arrival_ms;  /* when the bucket last delivered anything */
     uint64_t received_ms; /* when any source did */
+    uint64_t shared_ms; /* when `importers` was last confirmed */
+    uint64_t due_chunks; /* This node's next share is due once peers have delivered so many chunks in all. */
     /* Whether the bucket is used beside peers that have the data */
     enum swarm_race race;
     uint64_t period_ms,
@@ -196,6 +198,9 @@ uint32_t swarm_import_pace_small_window(const struct gossip_swarm *swarm);
 uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t window);
 /* So many other nodes import the content that is being planned. */
 void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers);
+/* How many further chunks are within this node's share of what the importers download. */
+uint32_t swarm_import_pace_quota(const struct gossip_swarm *swarm, bool is_urgent);
+void swarm_import_pace_on_start(struct gossip_swarm *swarm, uint32_t chunks);
 void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_job *job, int code);
 /* The time within which a healthy node downloads a range. */
 uint32_t swarm_import_pace_patience_ms(const struct gossip_swarm *swarm);

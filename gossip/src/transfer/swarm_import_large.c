@@ -5,6 +5,7 @@
  * leases whether this node takes them over. */
 #include "transfer/swarm_import_job.h"
 
+#include "replica/number.h"
 #include "transfer/swarm_bases.h"
 
 #include <assert.h>
@@ -26,6 +27,7 @@ struct plan {
     struct swarm_fetch *fetch;
     enum reliance reliance;
     struct bucket_lease_request request;
+    uint32_t quota; /* the most units to lease */
     uint32_t relied; /* bit i: the i-th holder does not import, and has a wanted chunk that no importer has */
 };
 
@@ -321,6 +323,8 @@ static uint32_t start_download(struct gossip_swarm *swarm, struct swarm_fetch *f
     }
     job->import = fetch->import;
     set_asked(fetch->large, &extent, true);
+    if (piece.kind == REPLICA_PIECE_CHUNK)
+        swarm_import_pace_on_start(swarm, extent.count);
     return extent.count;
 }
 
@@ -446,7 +450,7 @@ static void request_lease(struct plan *plan, uint32_t jobs, uint32_t patience_ms
     struct swarm_fetch *fetch = plan->fetch;
     struct bucket_lease_request *request = &plan->request;
     struct swarm_job *job = swarm_import_new_job(swarm, fetch, SWARM_JOB_LEASING);
-    const uint32_t most = jobs * SWARM_IMPORT_CHUNKS;
+    const uint32_t most = (uint32_t)replica_min((uint64_t)jobs * SWARM_IMPORT_CHUNKS, plan->quota);
     if (job == NULL)
         return;
     request->content = fetch->content;
@@ -552,9 +556,10 @@ static uint32_t window_for(struct plan *plan)
         importers += swarm_holder_is_neighbour(holder) && holder->imports;
     swarm_import_pace_share(plan->swarm, importers);
     const uint32_t window = swarm_import_pace_window(plan->swarm);
-    if (first.kind == REPLICA_PIECE_CHUNK &&
-        !swarm_fetch_awaits(fetch, (struct swarm_run){.index = first.index}))
-        return window;
+    const bool is_urgent = first.kind != REPLICA_PIECE_CHUNK || swarm_fetch_awaits(fetch, (struct swarm_run){.index = first.index});
+    plan->quota = swarm_import_pace_quota(plan->swarm, is_urgent);
+    if (!is_urgent)
+        return plan->quota > 0 ? window : 0;
     return window + (swarm_import_pace_free(plan->swarm, window + 1) > 0 ? 1 : URGENT_EXTRA);
 }
 
@@ -564,7 +569,7 @@ static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     struct swarm_import *import = fetch->import;
     const uint32_t patience_ms = swarm_import_pace_patience_ms(swarm);
     uint32_t window, jobs;
-    struct plan plan = {.swarm = swarm, .fetch = fetch};
+    struct plan plan = {.swarm = swarm, .fetch = fetch, .quota = UINT32_MAX};
     if (import->awaited != NULL || !may_start(fetch) || awaits_maps(swarm, fetch))
         return true;
     if (import->referred_ms > 0 && swarm->now_ms >= import->referred_ms + REFERRED_MS) {

@@ -16,6 +16,11 @@
 /* Downloads end out of order, and the others must go on while a reader waits for the slowest. */
 #define AHEAD_WINDOWS 2
 
+#define SHARED_MS      2000
+#define QUOTA_CHUNKS   2
+#define QUOTA_PERCENT  75 /* of the others' shares that a node awaits, so that the bucket stays a little ahead */
+#define QUOTA_RUNS_MIN 2  /* With fewer runs from peers in flight, the link has room for more than the quota. */
+
 #define PERIOD_MS      1000
 #define SLOW_RATE      ((uint64_t)48 << 20) /* bytes per second; faster peers are always worth waiting for */
 #define TRIAL_WINDOW   2
@@ -72,9 +77,45 @@ uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t windo
 void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers)
 {
     struct swarm_import_pace *pace = &swarm->imports->pace;
+    if (importers < pace->importers && swarm->now_ms < pace->shared_ms + SHARED_MS)
+        return; /* The others may not have reached this file yet. */
     pace->importers = importers;
+    pace->shared_ms = swarm->now_ms;
     if (pace->job_ms == 0)
         pace->window.size = (uint32_t)replica_clamp(WINDOW_START / (importers + 1), 1, pace->window.size);
+}
+
+bool swarm_import_pace_is_shared(const struct swarm_fetch *fetch)
+{
+    return swarm_import_is_active(fetch) && swarm_reader_has_company(fetch);
+}
+
+/* A node that imports more than its share must upload more than the others. And if the bucket has sent everything early,
+ * the uplinks alone carry the rest. So a node imports in step with what its peers deliver. On a fast link, that would
+ * leave too few requests in flight to cover the latency. */
+static bool has_quota(const struct gossip_swarm *swarm)
+{
+    const struct swarm_import_pace *pace = &swarm->imports->pace;
+    return pace->importers > 0 && pace->window.size <= WINDOW_START && swarm_pace_streams(&swarm->taking[0]) == 0;
+}
+
+static bool is_fed_by_peers(const struct gossip_swarm *swarm)
+{
+    return swarm->taking[0].n >= QUOTA_RUNS_MIN;
+}
+
+uint32_t swarm_import_pace_quota(const struct gossip_swarm *swarm, bool is_urgent)
+{
+    if (!has_quota(swarm))
+        return UINT32_MAX;
+    return is_urgent || !is_fed_by_peers(swarm) || swarm->taking[0].delivered >= swarm->imports->pace.due_chunks ? QUOTA_CHUNKS : 0;
+}
+
+/* Neither credit nor debt outlasts one request. */
+void swarm_import_pace_on_start(struct gossip_swarm *swarm, uint32_t chunks)
+{
+    struct swarm_import_pace *pace = &swarm->imports->pace;
+    pace->due_chunks = swarm->taking[0].delivered + chunks * pace->importers * QUOTA_PERCENT / 100;
 }
 
 /* Ids and single chunks do not tell what a range takes. */
@@ -87,14 +128,17 @@ void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_jo
         request_window_throttle(&pace->window, job->download.throttles, swarm->now_ms);
     for (size_t i = 0; i < job->extents_n; i++)
         sample.bytes += replica_extent_size(&job->extents[i]);
+    const bool is_quota = !job->is_small && has_quota(swarm) && sample.bytes > REPLICA_CHUNK_SIZE;
     if (sample.bytes <= (SWARM_IMPORT_CHUNKS - 1) * REPLICA_CHUNK_SIZE)
         sample.bytes = 0;
-    if (code != 0 || (!job->is_small && sample.took_ms < QUICK_MS && sample.bytes == 0))
+    if (code != 0 || (!job->is_small && !is_quota && sample.took_ms < QUICK_MS && sample.bytes == 0))
         return;
     pace->job_ms = swarm_smooth(pace->job_ms, sample.took_ms);
     if (job->download.throttles > 0)
         return;
-    if (sample.took_ms < QUICK_MS || pace->window.size > GOSSIP_WINDOW_USUAL)
+    if (is_quota && is_fed_by_peers(swarm))
+        pace->window.size = (pace->window.size + 1) / 2;
+    else if (sample.took_ms < QUICK_MS || pace->window.size > GOSSIP_WINDOW_USUAL)
         request_window_note(&pace->window, sample, swarm->now_ms);
     else if (sample.took_ms > 2 * (uint64_t)QUICK_MS &&
              pace->window.size > (pace->importers > 0 ? 1 : WINDOW_MIN))

@@ -7,7 +7,7 @@
  * Long runs save messages and steps. But a run is passed on only when it is complete, so each hop in the swarm delays
  * the last reader by the time that the link needs for all runs in flight. docs/internals/protocol-contents.md, "Pace", has the
  * formulas. */
-#include "transfer/swarm.h"
+#include "transfer/swarm_import.h"
 
 #include "replica/number.h"
 #include "replica/span.h"
@@ -21,6 +21,8 @@
 #define JOB_AT_ONCE            10
 #define JOB_CHUNKS_PER_PLACE   32
 #define TAKEN_CHUNKS_PER_PLACE 8
+/* Importers all have chunks to give from the start, so they need not add places gradually. */
+#define IMPORT_AT_ONCE 8
 /* Twice the time that one connection needs for a chunk. While connections limit the rate, their number thus doubles. */
 #define CHUNK_MS 4
 /* Differences are limited by cores and not by the link, so this many times as many runs are in flight. */
@@ -88,10 +90,10 @@ void swarm_pace_given(struct gossip_swarm *swarm, const struct swarm_upload *upl
                                            .has_differences = upload->has_differences});
 }
 
-static uint32_t count_job_places(const struct gossip_swarm *swarm)
+static uint32_t count_job_places(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    const uint64_t places = replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE);
-    return (uint32_t)replica_min(places, swarm->taking[0].delivered / TAKEN_CHUNKS_PER_PLACE);
+    const uint64_t places = swarm->is_job_shared && swarm_fetch_whole(fetch) ? replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE) : 0;
+    return (uint32_t)replica_max(replica_min(places, swarm->taking[0].delivered / TAKEN_CHUNKS_PER_PLACE), swarm_import_pace_is_shared(fetch) ? IMPORT_AT_ONCE : 0);
 }
 
 /* The path to one peer may be much slower than the node's link, so each peer has a limit of its own. Runs that would
@@ -109,7 +111,7 @@ void swarm_pace_taken(struct gossip_swarm *swarm, const struct swarm_request *re
     const uint64_t grown = replica_clamp((uint64_t)RUN_GROWTH * sample.chunks, peer->run, GOSSIP_RUN_MAX);
     swarm_pace_note(&swarm->taking[request->far], &sample);
     swarm->taking[0].job_places = swarm->giving[0].job_places =
-        swarm->is_job_shared && swarm_fetch_whole(request->holder->fetch) ? count_job_places(swarm) : 0;
+        count_job_places(swarm, request->holder->fetch);
     peer->run = is_buffered ? 1 : (uint32_t)replica_clamp(in_time, 1, grown);
     swarm_pace_rescale(swarm, request->holder->fetch);
 }

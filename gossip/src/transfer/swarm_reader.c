@@ -123,6 +123,9 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
     n = is_sparse(swarm, fetch)
             ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
             : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
+    /* New nodes that start together would all be idle while their first chunk spreads. */
+    if (swarm->received_bytes < SWARM_LEAD_CHUNKS * REPLICA_CHUNK_SIZE && swarm_import_pace_is_shared(fetch) && !is_sparse(swarm, fetch))
+        n = (uint32_t)replica_max(n, SWARM_LEAD_CHUNKS);
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);
     n = (uint32_t)replica_max(n, count_for_bucket(swarm, fetch));

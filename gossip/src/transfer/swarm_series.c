@@ -8,7 +8,7 @@
 #include "transfer/swarm_series.h"
 
 #include "replica/number.h"
-#include "transfer/swarm.h"
+#include "transfer/swarm_import.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,6 +19,7 @@
 #define AHEAD_MAX  7 /* files, or headers */
 /* At most this part of a file is prefetched for a reader that has read only the one before. */
 #define START_PART 4
+#define IMPORTED_PART 8 /* of the first file, after which importers may look past its end */
 /* Reads through a descriptor are not seen, so the files ahead of a reader are given up late. */
 #define IDLE_MS 30000
 /* Scattered reads must have entered so many files, or one less after their headers, and have covered one part in so many of the data. */
@@ -116,18 +117,22 @@ static bool is_next_header(const struct swarm_series *series, size_t at)
            (at == series->current + 1 || series->files[at - 1].wanted == WANTED_HEADER);
 }
 
-/* A swarm takes long to run empty and to fill again, so the window of the first file reaches a little into the second. */
+/* A swarm takes long to run empty and to fill again, so the window of the first file reaches a little into the second.
+ * Importers need more chunks to choose from, so they look earlier, and take a short second file whole. */
 static void look_past_end(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &series->files[at].sibling.content);
+    const bool is_imported = swarm_import_is_active(fetch);
     if (fetch == NULL || !swarm_reader_has_company(fetch) || !swarm_reader_is_in_order(swarm, fetch) ||
-        fetch->large->present < replica_max(fetch->large->chunks / 2,
+        fetch->large->present < replica_max(fetch->large->chunks / (is_imported ? IMPORTED_PART : 2),
                                             replica_excess(fetch->large->chunks, swarm_lead(fetch->large))))
         return;
     series->has_company = true;
-    if (at + 1 < series->n && series->files[at + 1].wanted < WANTED_START &&
-        series->files[at + 1].sibling.pattern == series->files[at].sibling.pattern)
-        want(series, at + 1, WANTED_START);
+    const struct file *next = &series->files[at + 1];
+    if (at + 1 == series->n || next->wanted >= WANTED_START || next->sibling.pattern != series->files[at].sibling.pattern)
+        return;
+    const bool is_short = chunks_of(next) <= replica_min(swarm_lead(fetch->large), gossip_swarm_window_chunks(swarm->cache_bytes));
+    want(series, at + 1, is_imported && is_short ? WANTED_AHEAD : WANTED_START);
 }
 
 static void follow_order(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
@@ -371,6 +376,8 @@ static bool is_awaited(const struct gossip_swarm *swarm, const struct swarm_seri
 void swarm_series_pump(struct gossip_swarm *swarm)
 {
     REPLICA_LIST_EACH (struct swarm_series, series, &swarm->series, link) {
+        if (series->passed == 0 && !series->is_scattered && series->files[series->current].read_to > 1 && swarm->imports != NULL)
+            look_past_end(swarm, series, series->current); /* Among importers, one miss can last long. */
         if (series->is_due)
             apply_some(swarm, series);
         if (swarm->now_ms < series->read_ms + (series->is_scattered ? SWARM_READER_MS : IDLE_MS))

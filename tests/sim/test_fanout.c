@@ -482,6 +482,35 @@ static void one_thread_is_limited_by_the_mount(void **state)
     assert_in_range(run_and_forget(&options).last_s * 1000, 2000, 2100);
 }
 
+static void a_slow_disk_holds_up_warming_but_no_reader(void **state)
+{
+    struct fanout_options options;
+    (void)state;
+    begin_distant_bucket(&options, 30);
+    options.size = 4096 * MIB;
+    options.buffer = 1024 * MIB;
+    options.rate = 10 * GBIT;
+    options.disk_write = options.rate / 10;
+    assert_true(run_and_forget(&options).last < 1.15);
+    options.sequential = false;
+    assert_true(run_and_forget(&options).last > 9.9);
+}
+
+static void readers_download_equal_parts_of_a_fast_bucket(void **state)
+{
+    struct fanout_options options;
+    struct fanout_result result;
+    (void)state;
+    begin_model(&options, 0);
+    options.size = 256 * MIB;
+    options.join_over = 1;
+    options.bucket = options.fast_seed = true;
+    assert_true(run(&options, &result).last < 1.03);
+    for (size_t i = 1; i <= options.nodes; i++)
+        assert_in_range(result.pairs[i] * options.nodes * 100 / options.size, 70, 130 /* % */);
+    fanout_result_close(&result);
+}
+
 static void a_model_arrives_among_crashes(void **state)
 {
     (void)state;
@@ -538,6 +567,8 @@ int main(void)
         cmocka_unit_test(the_link_and_the_setting_limit_the_window),
         cmocka_unit_test(a_bucket_sends_several_pages_of_ids_at_once),
         cmocka_unit_test(one_thread_is_limited_by_the_mount),
+        cmocka_unit_test(a_slow_disk_holds_up_warming_but_no_reader),
+        cmocka_unit_test(readers_download_equal_parts_of_a_fast_bucket),
         cmocka_unit_test(a_model_arrives_among_crashes),
         cmocka_unit_test(small_shards_cost_about_as_much_as_one_file),
     };

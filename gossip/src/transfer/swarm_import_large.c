@@ -27,7 +27,7 @@ struct plan {
     struct swarm_fetch *fetch;
     enum reliance reliance;
     struct bucket_lease_request request;
-    uint32_t quota; /* the most units to lease */
+    uint32_t quota;  /* the most units to lease */
     uint32_t relied; /* bit i: the i-th holder does not import, and has a wanted chunk that no importer has */
 };
 
@@ -556,7 +556,8 @@ static uint32_t window_for(struct plan *plan)
         importers += swarm_holder_is_neighbour(holder) && holder->imports;
     swarm_import_pace_share(plan->swarm, importers);
     const uint32_t window = swarm_import_pace_window(plan->swarm);
-    const bool is_urgent = first.kind != REPLICA_PIECE_CHUNK || swarm_fetch_awaits(fetch, (struct swarm_run){.index = first.index});
+    const bool is_urgent = first.kind != REPLICA_PIECE_CHUNK ||
+                           swarm_fetch_awaits(fetch, (struct swarm_run){.index = first.index});
     plan->quota = swarm_import_pace_quota(plan->swarm, is_urgent);
     if (!is_urgent)
         return plan->quota > 0 ? window : 0;

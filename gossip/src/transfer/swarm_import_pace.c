@@ -16,10 +16,12 @@
 /* Downloads end out of order, and the others must go on while a reader waits for the slowest. */
 #define AHEAD_WINDOWS 2
 
-#define SHARED_MS      2000
-#define QUOTA_CHUNKS   2
-#define QUOTA_PERCENT  75 /* of the others' shares that a node awaits, so that the bucket stays a little ahead */
-#define QUOTA_RUNS_MIN 2  /* With fewer runs from peers in flight, the link has room for more than the quota. */
+#define SHARED_MS    2000
+#define QUOTA_CHUNKS 2
+#define QUOTA_PERCENT                                                                                        \
+    75 /* of the others' shares that a node awaits, so that the bucket stays a little ahead */
+#define QUOTA_RUNS_MIN                                                                                       \
+    2 /* With fewer runs from peers in flight, the link has room for more than the quota. */
 
 #define PERIOD_MS      1000
 #define SLOW_RATE      ((uint64_t)48 << 20) /* bytes per second; faster peers are always worth waiting for */
@@ -96,7 +98,8 @@ bool swarm_import_pace_is_shared(const struct swarm_fetch *fetch)
 static bool has_quota(const struct gossip_swarm *swarm)
 {
     const struct swarm_import_pace *pace = &swarm->imports->pace;
-    return pace->importers > 0 && pace->window.size <= WINDOW_START && swarm_pace_streams(&swarm->taking[0]) == 0;
+    return pace->importers > 0 && pace->window.size <= WINDOW_START &&
+           swarm_pace_streams(&swarm->taking[0]) == 0;
 }
 
 static bool is_fed_by_peers(const struct gossip_swarm *swarm)
@@ -104,11 +107,20 @@ static bool is_fed_by_peers(const struct gossip_swarm *swarm)
     return swarm->taking[0].n >= QUOTA_RUNS_MIN;
 }
 
+/* The window has held the next share back, as it does if the bucket's latency is long. */
+static bool is_behind_quota(const struct gossip_swarm *swarm)
+{
+    return swarm->taking[0].delivered > swarm->imports->pace.due_chunks + swarm->imports->pace.importers;
+}
+
 uint32_t swarm_import_pace_quota(const struct gossip_swarm *swarm, bool is_urgent)
 {
     if (!has_quota(swarm))
         return UINT32_MAX;
-    return is_urgent || !is_fed_by_peers(swarm) || swarm->taking[0].delivered >= swarm->imports->pace.due_chunks ? QUOTA_CHUNKS : 0;
+    return is_urgent || !is_fed_by_peers(swarm) ||
+                   swarm->taking[0].delivered >= swarm->imports->pace.due_chunks
+               ? QUOTA_CHUNKS
+               : 0;
 }
 
 /* Neither credit nor debt outlasts one request. */
@@ -136,8 +148,8 @@ void swarm_import_pace_on_done(struct gossip_swarm *swarm, const struct swarm_jo
     pace->job_ms = swarm_smooth(pace->job_ms, sample.took_ms);
     if (job->download.throttles > 0)
         return;
-    if (is_quota && is_fed_by_peers(swarm))
-        pace->window.size = (pace->window.size + 1) / 2;
+    if (is_quota && is_fed_by_peers(swarm) && !is_behind_quota(swarm))
+        pace->window.size -= pace->window.size > 1;
     else if (sample.took_ms < QUICK_MS || pace->window.size > GOSSIP_WINDOW_USUAL)
         request_window_note(&pace->window, sample, swarm->now_ms);
     else if (sample.took_ms > 2 * (uint64_t)QUICK_MS &&

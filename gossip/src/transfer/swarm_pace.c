@@ -92,8 +92,11 @@ void swarm_pace_given(struct gossip_swarm *swarm, const struct swarm_upload *upl
 
 static uint32_t count_job_places(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    const uint64_t places = swarm->is_job_shared && swarm_fetch_whole(fetch) ? replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE) : 0;
-    return (uint32_t)replica_max(replica_min(places, swarm->taking[0].delivered / TAKEN_CHUNKS_PER_PLACE), swarm_import_pace_is_shared(fetch) ? IMPORT_AT_ONCE : 0);
+    const uint64_t places = swarm->is_job_shared && swarm_fetch_whole(fetch)
+                                ? replica_min(swarm->job_chunks / JOB_CHUNKS_PER_PLACE, JOB_AT_ONCE)
+                                : 0;
+    return (uint32_t)replica_max(replica_min(places, swarm->taking[0].delivered / TAKEN_CHUNKS_PER_PLACE),
+                                 swarm_import_pace_is_shared(fetch) ? IMPORT_AT_ONCE : 0);
 }
 
 /* The path to one peer may be much slower than the node's link, so each peer has a limit of its own. Runs that would

@@ -98,11 +98,17 @@ static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch
     return large->began_at_end || large->present < large->read_at / 2;
 }
 
-/* A bucket's latency needs a longer window than peers do. It may exceed its share of the cache if all files fit well. */
+/* A bucket's latency needs a longer window than peers do. It may exceed its share of the cache if all files fit well.
+ * The write-behind buffer must have room for it, in case the disk falls behind. */
 static uint32_t count_for_bucket(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
     uint32_t n = swarm_import_pace_ahead(swarm, fetch);
+    if (n == 0)
+        return 0;
+    const uint64_t buffer_bytes = replica_contents_buffer_status(swarm->contents).limit;
+    if (buffer_bytes > 0)
+        n = (uint32_t)replica_min(n, buffer_bytes / 2 / REPLICA_CHUNK_SIZE);
     if (large->has_lost || swarm->wanted_chunks * REPLICA_CHUNK_SIZE > swarm->cache_bytes / 2)
         n = (uint32_t)replica_min(n, gossip_swarm_window_chunks(swarm->cache_bytes));
     return is_sparse(swarm, fetch) ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
@@ -124,7 +130,8 @@ uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct sw
             ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
             : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
     /* New nodes that start together would all be idle while their first chunk spreads. */
-    if (swarm->received_bytes < SWARM_LEAD_CHUNKS * REPLICA_CHUNK_SIZE && swarm_import_pace_is_shared(fetch) && !is_sparse(swarm, fetch))
+    if (swarm->received_bytes < SWARM_LEAD_CHUNKS * REPLICA_CHUNK_SIZE &&
+        swarm_import_pace_is_shared(fetch) && !is_sparse(swarm, fetch))
         n = (uint32_t)replica_max(n, SWARM_LEAD_CHUNKS);
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);

@@ -129,9 +129,11 @@ static void look_past_end(const struct gossip_swarm *swarm, struct swarm_series 
         return;
     series->has_company = true;
     const struct file *next = &series->files[at + 1];
-    if (at + 1 == series->n || next->wanted >= WANTED_START || next->sibling.pattern != series->files[at].sibling.pattern)
+    if (at + 1 == series->n || next->wanted >= WANTED_START ||
+        next->sibling.pattern != series->files[at].sibling.pattern)
         return;
-    const bool is_short = chunks_of(next) <= replica_min(swarm_lead(fetch->large), gossip_swarm_window_chunks(swarm->cache_bytes));
+    const bool is_short = chunks_of(next) <= replica_min(swarm_lead(fetch->large),
+                                                         gossip_swarm_window_chunks(swarm->cache_bytes));
     want(series, at + 1, is_imported && is_short ? WANTED_AHEAD : WANTED_START);
 }
 
@@ -376,7 +378,8 @@ static bool is_awaited(const struct gossip_swarm *swarm, const struct swarm_seri
 void swarm_series_pump(struct gossip_swarm *swarm)
 {
     REPLICA_LIST_EACH (struct swarm_series, series, &swarm->series, link) {
-        if (series->passed == 0 && !series->is_scattered && series->files[series->current].read_to > 1 && swarm->imports != NULL)
+        if (series->passed == 0 && !series->is_scattered && series->files[series->current].read_to > 1 &&
+            swarm->imports != NULL)
             look_past_end(swarm, series, series->current); /* Among importers, one miss can last long. */
         if (series->is_due)
             apply_some(swarm, series);

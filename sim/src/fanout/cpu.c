@@ -151,7 +151,9 @@ static void write_piece(struct fan *fan, struct connection *connection, const st
         lane_pass(&file->inode_lock, fan->now_ns, locked_ns);
         thread->free_ns += wait_ns;
     }
-    wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, size);
+    connection->is_buffering = buffer_has_room(&self->store, segment);
+    if (!connection->is_buffering)
+        wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, size);
 }
 
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment)

@@ -73,6 +73,7 @@ struct fanout_options {
     uint32_t connections;     /* The most connections to one peer; 0: as a node chooses. */
     uint32_t cores;           /* Of each machine; 0: CPU time is free. */
     bool one_machine;         /* All nodes share one machine's cores and disk. */
+    uint64_t buffer;          /* Bytes of a node's write-behind buffer. */
     uint64_t disk_write;      /* Bytes per second; 0: unlimited. */
     uint64_t
         disk_read; /* Likewise, for the seed. The other nodes send from the page cache, but read their bases. */

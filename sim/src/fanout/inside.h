@@ -8,6 +8,8 @@
 #define SIM_FANOUT_INSIDE_H
 
 #include "fanout/fanout.h"
+#include "replica/contents_buffer.h"
+#include "replica/list.h"
 #include "replica/merkle.h"
 
 #include <stdlib.h>
@@ -49,6 +51,7 @@ enum happening_kind {
     HAPPENING_CRASH,
     HAPPENING_DEAD, /* Membership tells every node of a crash. */
     HAPPENING_READ, /* A reader has consumed a chunk, or the chunk that it waited for is present. */
+    HAPPENING_DISK, /* The page cache has room for a buffered chunk. */
     /* The network and the bulk connections */
     HAPPENING_DEPARTED, /* A message leaves its sender's transport thread. */
     HAPPENING_OPENED,   /* A connection has completed its handshake. */
@@ -65,6 +68,7 @@ enum happening_kind {
     HAPPENING_PIECE,
     HAPPENING_WANT_RANGE,
     HAPPENING_WAS_READ,
+    HAPPENING_STORED, /* A chunk has left the buffer. */
     HAPPENING_LEASED,
     HAPPENING_DOWNLOADED,
 };
@@ -106,13 +110,18 @@ struct store_file {
     bool begun, root;
     uint64_t *chunk_bits, *page_bits;
     struct lane inode_lock; /* In nanoseconds. */
+    struct buffered *buffered; /* One for each chunk; NULL: its writes wait for the disk. */
+    uint32_t buffered_n;
 };
 
 struct store {
     struct replica_contents contents; /* first */
     struct store_file *files;
     uint32_t files_n;
-    uint32_t chunks, present; /* Of all files. */
+    uint32_t chunks, present; /* Of all files, including the chunks that were dropped. */
+    const struct fan *fan;
+    struct replica_list queued, consumed; /* Buffered chunks. */
+    uint64_t behind_since_ns;
 };
 /* Content IDs end with the file's number, so that no table is needed. */
 void store_make_id(struct gossip_random *random, uint16_t file, uint64_t length,
@@ -122,6 +131,7 @@ void store_files_init(struct store *store, const struct replica_content_id *ids,
 void store_files_close(struct store *store);
 /* As replica_contents_write. ret_known: the piece was already present. */
 int store_take(struct store *store, uint16_t number, struct replica_piece piece, bool *ret_known);
+void store_drop(struct store_file *file, uint32_t chunk);
 bool store_has_chunk(const struct store_file *file, uint32_t chunk);
 uint32_t store_piece_size(const struct replica_content_id *id, struct replica_piece piece);
 
@@ -168,7 +178,7 @@ struct connection {
     uint64_t crossing_bytes; /* Queued at the links between zones. */
     /* The receiving end */
     struct thread receiver;
-    bool writing;
+    bool writing, is_buffering;
     struct segment written;      /* While `writing`: the last segment of the piece. */
     struct happening unreported; /* The PIECE event for the chunks written so far; size 0: none. */
     uint64_t reported_ns;        /* When the run began or was last reported; 0: between runs. */
@@ -291,6 +301,13 @@ uint64_t cpu_transport(struct fan *fan, uint32_t node);
 uint64_t cpu_send(struct fan *fan, struct connection *connection, const struct segment *segment);
 uint64_t cpu_receive(struct fan *fan, struct connection *connection, const struct segment *segment);
 uint64_t cpu_read(struct fan *fan, uint32_t node, uint32_t bytes, bool has_passthrough);
+
+/* buffer.c */
+extern const struct replica_buffer_ops buffer_ops;
+bool buffer_has_room(const struct store *store, const struct segment *segment);
+void buffer_add(struct fan *fan, uint32_t node, const struct segment *segment);
+void buffer_drain(struct fan *fan, uint32_t node);
+void buffer_drop_consumed(struct fan *fan, uint32_t node);
 
 /* loop.c */
 void loop_init(struct fan *fan, uint32_t node);

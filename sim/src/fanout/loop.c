@@ -144,6 +144,7 @@ static void step_once(struct fan *fan, uint32_t node, struct gossip_swarm_event 
     if (gossip_swarm_step(fan->nodes[node].swarm, event, &fan->update) == REPLICA_E_NOMEM)
         abort();
     carry_out(fan, node);
+    buffer_drop_consumed(fan, node);
 }
 
 static void step_while_again(struct fan *fan, uint32_t node)
@@ -213,6 +214,10 @@ static void make_event(const struct fan *fan, const struct happening *happening,
         event->count = happening->following + 1;
         event->token = happening->token;
         event->is_read = happening->kind == HAPPENING_WANT_RANGE;
+        break;
+    case HAPPENING_STORED:
+        event->kind = GOSSIP_SWARM_EVENT_WRITTEN;
+        event->content = fan->contents[happening->file];
         break;
     default:
         event->kind = GOSSIP_SWARM_EVENT_TIMER;

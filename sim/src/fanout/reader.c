@@ -89,7 +89,7 @@ static void note_read(struct fan *fan, uint32_t node, uint16_t number)
     struct reader_file *state = &reader->files[number];
     uint64_t now_ms = fan->now_ns / NS_PER_MS;
     swarm_series_note_read(fan->nodes[node].swarm, &file->id, REPLICA_CHUNK_SIZE, now_ms);
-    if (file->present == file->chunks)
+    if (file->present == file->chunks && file->buffered_n == 0)
         return;
     if (reader->cursor != state->read_to)
         report_reads(fan, node, number);
@@ -120,7 +120,7 @@ static void read_chunk(struct fan *fan, uint32_t node)
     struct reader *reader = &self->reader;
     uint16_t number = reader->extents[reader->extent].file;
     const struct store_file *file = &self->store.files[number];
-    reader->files[number].is_cold |= fan->options->mapped || file->present < file->chunks;
+    reader->files[number].is_cold |= fan->options->mapped || file->present - file->buffered_n < file->chunks;
     if (!store_has_chunk(file, reader->cursor)) {
         reader->waiting = true;
         reader->waiting_ns = fan->now_ns;

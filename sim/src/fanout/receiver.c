@@ -38,7 +38,7 @@ static void count_chunk(struct fan *fan, const struct connection *connection, ui
 {
     const struct store *store = &fan->nodes[connection->to].store;
     struct fanout_node *figures = &fan->result->nodes[connection->to];
-    size_t step = (size_t)store->present * FANOUT_STEPS / store->chunks;
+    size_t step = smaller(store->present, store->chunks) * FANOUT_STEPS / store->chunks;
     figures->received += size;
     fan->result->nodes[connection->from].sent += size;
     if (known)
@@ -91,6 +91,8 @@ void receiver_written(struct fan *fan, struct connection *connection)
     if (connection->broken)
         return;
     code = store_take(&self->store, segment->file, segment->piece, &known);
+    if (connection->is_buffering && code == 0 && !known)
+        buffer_add(fan, connection->to, segment);
     connection->pair->in_flight -= size;
     self->in_flight -= size;
     if (segment->piece.kind == REPLICA_PIECE_CHUNK)

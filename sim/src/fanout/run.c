@@ -28,6 +28,7 @@ void fanout_options_default(struct fanout_options *options)
         .zones = 1,
         .between = 10,
         .cores = 64,
+        .buffer = (uint64_t)4 << 30,
         .read_threads = 1,
         .requests = GOSSIP_WINDOW_MAX,
         .costs = FANOUT_COSTS_MEASURED,
@@ -95,6 +96,9 @@ void fanout_run_handle(struct fan *fan, const struct happening *happening)
         if (!fan->nodes[happening->node].dead)
             reader_go_on(fan, happening->node);
         break;
+    case HAPPENING_DISK:
+        buffer_drain(fan, happening->node);
+        break;
     case HAPPENING_OPENED:
         sender_opened(fan, happening->data);
         break;
@@ -115,6 +119,7 @@ void fanout_run_handle(struct fan *fan, const struct happening *happening)
     case HAPPENING_PIECE:
     case HAPPENING_WANT_RANGE:
     case HAPPENING_WAS_READ:
+    case HAPPENING_STORED:
     case HAPPENING_LEASED:
     case HAPPENING_DOWNLOADED:
         loop_handle(fan, happening);
@@ -147,6 +152,7 @@ static void make_node(struct fan *fan, uint32_t node)
         options->apart && node > 0 ? 1 + node % (options->zones - 1) : node % options->zones;
     figures->slow = node > 0 && gossip_random_below(&fan->random, 100) < options->slow;
     store_files_init(&self->store, fan->contents, options->files, node == 0 && !options->bucket);
+    self->store.fan = fan;
     /* An option that is off draws no random number, so that it does not change other simulations. */
     if (options->leave > 0)
         figures->left = node > 0 && gossip_random_below(&fan->random, 100) < options->leave;

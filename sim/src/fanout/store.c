@@ -52,7 +52,8 @@ static enum replica_contents_state state(struct replica_contents *contents,
     const struct store_file *file = file_of(contents, id);
     if (!file->begun)
         return REPLICA_CONTENTS_ABSENT;
-    return file->present == file->chunks ? REPLICA_CONTENTS_FILLED : REPLICA_CONTENTS_PARTIAL;
+    return file->present == file->chunks && file->buffered_n == 0 ? REPLICA_CONTENTS_FILLED
+                                                                  : REPLICA_CONTENTS_PARTIAL;
 }
 
 static int begin(struct replica_contents *contents, const struct replica_content_id *id)
@@ -104,15 +105,29 @@ static int share(struct replica_contents *contents, const struct replica_content
 static struct replica_contents_part part(struct replica_contents *contents,
                                          const struct replica_content_id *id)
 {
-    return (struct replica_contents_part){.present = file_of(contents, id)->present * REPLICA_CHUNK_SIZE};
+    const struct store_file *file = file_of(contents, id);
+    return (struct replica_contents_part){.present = (file->present - file->buffered_n) * REPLICA_CHUNK_SIZE,
+                                          .buffered = file->buffered_n * REPLICA_CHUNK_SIZE};
 }
 
-static const struct replica_contents_ops OPS = {
-    .part = part, .state = state, .begin = begin, .end = end, .reserve = reserve, .share = share, .has = has};
+static const struct replica_contents_ops OPS = {.part = part,
+                                                .state = state,
+                                                .begin = begin,
+                                                .end = end,
+                                                .reserve = reserve,
+                                                .share = share,
+                                                .has = has,
+                                                .buffer = &buffer_ops};
 
 bool store_has_chunk(const struct store_file *file, uint32_t chunk)
 {
     return bit(file->chunk_bits, chunk);
+}
+
+void store_drop(struct store_file *file, uint32_t chunk)
+{
+    file->chunk_bits[chunk / 64] &= ~((uint64_t)1 << chunk % 64);
+    file->present--;
 }
 
 int store_take(struct store *store, uint16_t number, struct replica_piece piece, bool *ret_known)
@@ -172,6 +187,7 @@ void store_files_close(struct store *store)
     for (uint32_t i = 0; i < store->files_n; i++) {
         free(store->files[i].chunk_bits);
         free(store->files[i].page_bits);
+        free(store->files[i].buffered);
     }
     free(store->files);
 }

@@ -63,6 +63,7 @@ int verb_fanout(int argc, char **argv)
              join_over = 0, leave = 0, socket_kib = 128, seed = 1;
     uint64_t files = 1, zone_rate = 0, connections = 0, disk = 0, disk_read = 0, difference = 0, cores,
              window_kib;
+    uint64_t buffer_mib;
     uint64_t tensor = FANOUT_TENSOR_CHUNKS, read_rate = 0, read_threads = 1, request_rate = 0, request_ms = 0,
              requests = GOSSIP_WINDOW_MAX;
     const char *page = NULL, *latency = NULL, *zone_latency = NULL, *costs = NULL;
@@ -72,6 +73,7 @@ int verb_fanout(int argc, char **argv)
     int code;
     fanout_options_default(&options);
     cores = options.cores;
+    buffer_mib = options.buffer >> 20;
     window_kib = options.window >> 10;
     const struct argument arguments[] = {
         {.name = "--nodes",
@@ -217,6 +219,13 @@ int verb_fanout(int argc, char **argv)
          .help = "disk write throughput per second; 0: unlimited",
          .number = &disk,
          .max = 1000000},
+        {.name = "--buffer",
+         .value = "SIZE",
+         .help = "with --disk: memory for the chunks that wait for it",
+         .number = &buffer_mib,
+         .is_size = true,
+         .min = 32,
+         .max = 4096},
         {.name = "--disk-read",
          .value = "MB",
          .help = "read throughput per second of the seed's disk; 0: unlimited",
@@ -269,6 +278,7 @@ int verb_fanout(int argc, char **argv)
     options.zone_rate = zone_rate * 125000;
     options.cores = (uint32_t)cores;
     options.difference = (uint32_t)difference;
+    options.buffer = buffer_mib << 20;
     options.disk_write = disk * 1000000;
     options.disk_read = disk_read * 1000000;
     options.connections = (uint32_t)connections;

@@ -240,7 +240,7 @@ static struct gossip_bucket_order *new_body_order(const struct gossip_bucket *bu
     return order;
 }
 
-/* Objects that wait for their digest do not count, so the window does not grow while the CPUs are the limit. */
+/* The window does not grow while over two thirds of it wait for their digest, because the CPUs are the limit then. */
 static void adjust_window(struct gossip_bucket *bucket, const struct transfer *ended,
                           const struct bucket_answer *answer)
 {
@@ -250,6 +250,7 @@ static void adjust_window(struct gossip_bucket *bucket, const struct transfer *e
     REPLICA_LIST_EACH (const struct upload, upload, &ended->upload->volume->uploads, link)
         REPLICA_LIST_EACH (const struct transfer, transfer, &upload->transfers, link)
             sample.in_flight += transfer->stage > TRANSFER_DIGESTING;
+    sample.in_flight += sample.in_flight / 2;
     if (answer->throttles > 0)
         request_window_throttle(&bucket->upload_window, answer->throttles, bucket->time.now_ms);
     else if (answer->code == 0)

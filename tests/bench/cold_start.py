@@ -47,7 +47,7 @@ def memory_mib(host: Host) -> int:
 
 
 def predict_s(options: argparse.Namespace, mode: str) -> float:
-    words = (f"--bucket --nodes {options.readers} --files {options.shards} --size {options.shards * options.shard_size} --read-rate {READ_MB_S} "
+    words = (f"--bucket --mounted --nodes {options.readers} --files {options.shards} --size {options.shards * options.shard_size} --read-rate {READ_MB_S} "
              f"--rate {round(options.rate * PAYLOAD)} --latency {ROUND_TRIP_MS} --one-machine --cores {len(os.sched_getaffinity(0))} "
              f"--tensor {max(2, options.shard_size // cold_start_loader.TENSORS)} {MODES[mode]}")
     return float(re.findall(FIGURES["seconds"], subprocess.check_output([SIMULATOR, "fanout", *words.split()], text=True), re.MULTILINE)[0])

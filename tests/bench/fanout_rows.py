@@ -11,7 +11,7 @@ from typing import NamedTuple
 HERE = os.path.dirname(os.path.abspath(__file__))
 SIMULATOR = os.environ.get("REMORA_SIM", os.path.join(HERE, "..", "..", "build", "release", "sim", "remora-sim"))
 FIGURES = {"last": "last reader", "median": "median reader", "fetched": "all fetched", "seed": "the seed sent", "duplicates": "duplicates",
-           "zone": "into a zone", "messages": "messages"}
+           "zone": "into a zone", "messages": "messages", "steady": "steady rate"}
 DUPLICATES_MAX = 0.01  # For the cases that have a goal.
 
 
@@ -22,9 +22,11 @@ class Case(NamedTuple):
     seed: float | None = None
     zone: float | None = None
     fetched: float | None = None  # When the last reader has all data, in T*.
+    steady: float = 0  # The lowest steady rate, in GB/s.
 
 
 FAST = "--size 16G --rate 25000 "
+DISTANT = "--size 16G --rate 100000 --nodes 1 --sequential --mounted --read-threads 8 --bucket --request-rate 90 "
 CASES = [
     Case("1, 100 Gbit/s", "--size 16G --rate 100000 --nodes 1", 1.10),
     Case("31, 10 Gbit/s", "--size 16G --rate 10000", 1.10),
@@ -41,6 +43,10 @@ CASES = [
     Case("31, 30 mapped files, tensors in random order", FAST + "--files 30 --mapped", fetched=1.25),
     Case("31, 30 files, read one after the other during `warm`", FAST + "--files 30 --sequential --warm"),
     Case("31, 30 mapped files, tensors in random order during `warm`", FAST + "--files 30 --mapped --warm"),
+    Case("1, 100 Gbit/s, a mount with one thread", "--size 16G --rate 100000 --nodes 1 --sequential --mounted"),
+    Case("1, 100 Gbit/s, from a bucket at 30 ms", DISTANT + "--request-latency 30", steady=7),
+    Case("1, 100 Gbit/s, from a bucket at 100 ms", DISTANT + "--request-latency 100", steady=7),
+    Case("8, 160 Mbit/s, from an unlimited bucket", "--nodes 8 --files 8 --size 256 --rate 160 --bucket --fast-seed --sequential --mounted", 1.2, seed=1.1),
     Case("31", ""),
     Case("31, of which 20 % crash", "--crash 20"),
     Case("31; the seed stops after sending 1.01 F", "--kill-seed-at 101"),
@@ -77,13 +83,15 @@ def simulate(case: Case, seed: int) -> dict[str, float]:
 
 def meets_goals(case: Case, figures: dict[str, float]) -> bool:
     goals = {"last": case.last, "seed": case.seed, "zone": case.zone, "fetched": case.fetched, "duplicates": DUPLICATES_MAX if case.last else None}
-    return all(goal is None or figures[name] <= goal for name, goal in goals.items())
+    return figures["steady"] >= case.steady and all(goal is None or figures[name] <= goal for name, goal in goals.items())
 
 
 def format_row(case: Case, figures: dict[str, float]) -> str:
     last = f"{figures['last']:.2f}"
     if "--files" in case.options and "fetched" in figures:
         last += f"; has all data at {figures['fetched']:.2f}"
+    if case.steady:
+        last += f"; steady {figures['steady']:.1f} GB/s"
     if "zone" in figures:
         last += f"; {figures['zone']:.2f} F into each zone"
     return "| " + " | ".join([case.text, last, f"{figures['median']:.2f}", f"{figures['seed']:.2f}", f"{figures['messages']:.2f}"]) + " |"

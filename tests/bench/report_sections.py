@@ -78,10 +78,14 @@ def fan_out(runner: Runner) -> Iterator[Cell]:
 def simulated(runner: Runner) -> Iterator[Cell]:
     cases = {"31 nodes, 10 Gbit/s": "--rate 10000", "31 nodes, 25 Gbit/s": "--rate 25000", "31 nodes, 100 Gbit/s": "--rate 100000",
              "127 nodes, 25 Gbit/s": "--rate 25000 --nodes 127", "31 nodes, 25 Gbit/s, a fifth of them crash": "--rate 25000 --crash 20",
-             "31 nodes, 25 Gbit/s, read in turn": "--rate 25000 --sequential", "31 nodes, 25 Gbit/s, mapped": "--rate 25000 --mapped"}
+             "31 nodes, 25 Gbit/s, one thread": "--rate 25000 --read-threads 1", "31 nodes, 25 Gbit/s, mapped": "--rate 25000 --mapped",
+             "31 nodes, 10 Gbit/s, disks of 250 MB/s": "--rate 10000 --disk 250",
+             "1 node, 100 Gbit/s, from S3": "--rate 100000 --nodes 1 --bucket --request-rate 90 --request-latency 30"}
     for label, case in cases.items():
-        output = runner.run(SIMULATOR, f"fanout --files 30 --size {runner.scaled(16384)} {case}")
-        for line, column in {"elapsed": "simulated time", "last reader": "over the lower bound (ratio)", "the seed sent": "from the source (copies)"}.items():
+        reader = "--mounted --read-threads 8" + ("" if "--mapped" in case else " --sequential")
+        output = runner.run(SIMULATOR, f"fanout --files 30 --size {runner.scaled(16384)} {reader} {case}")
+        for line, column in {"elapsed": "simulated time", "last reader": "over the lower bound (ratio)",
+                             "all fetched": "until the data has arrived (ratio)", "the seed sent": "from the source (copies)"}.items():
             yield label, column, float(find(rf"^{line} +{NUMBER}", output)[0][0])
 
 

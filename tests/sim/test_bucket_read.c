@@ -62,6 +62,25 @@ static void a_sequential_reader_gets_its_first_chunk_soon_and_then_fills_its_lin
     test_bucket_end(&test);
 }
 
+/* The footer, and then six chunks of every 24. */
+static struct world_call *start_column_chunk(const struct loop *loop, size_t reader, size_t i)
+{
+    return test_read_start_chunk(loop, reader, i == 0 ? 47 : 2 + (i - 1) / 6 * 24 + (i - 1) % 6);
+}
+
+static void a_reader_of_one_column_downloads_little_else(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_read_begin(&test, 1);
+    const struct replica_content_id content = test_read_publish_cold(&test, 1, 48 * MIB);
+    test_read_run_loop(&(struct loop){
+        .test = &test, .readers = 1, .requests = 13, .contents = &content, .start = start_column_chunk});
+    world_run_for(test.three.world, 2000);
+    assert_in_range(test_read_downloaded(&test, 1), 13 * MIB, 19 * MIB);
+    test_bucket_end(&test);
+}
+
 static void sixteen_readers_download_a_file_once(void **state)
 {
     const size_t size = 24 * MIB;
@@ -230,6 +249,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(one_reader_fills_its_link),
         cmocka_unit_test(a_sequential_reader_gets_its_first_chunk_soon_and_then_fills_its_link),
+        cmocka_unit_test(a_reader_of_one_column_downloads_little_else),
         cmocka_unit_test(sixteen_readers_download_a_file_once),
         cmocka_unit_test(sequential_readers_download_a_file_once),
         cmocka_unit_test(each_zone_downloads_a_file_once),

@@ -19,7 +19,9 @@
 #define AHEAD_MAX  7 /* files, or headers */
 /* At most this part of a file is prefetched for a reader that has read only the one before. */
 #define START_PART 4
-#define IMPORTED_PART 8 /* of the first file, after which importers may look past its end */
+/* Once importers have so many chunks of the first file, they take the next files whole, up to that many chunks. */
+#define HEAD_START_AFTER  4
+#define HEAD_START_CHUNKS (2 * SWARM_LEAD_CHUNKS)
 /* Reads through a descriptor are not seen, so the files ahead of a reader are given up late. */
 #define IDLE_MS 30000
 /* Scattered reads must have entered so many files, or one less after their headers, and have covered one part in so many of the data. */
@@ -43,6 +45,7 @@ struct swarm_series {
     /* In order */
     size_t current, passed; /* the file that is being read, and how many were read in a row before it */
     bool has_company;       /* Other nodes have read one of these files at the same time. */
+    bool had_head_start;
     /* Scattered */
     uint64_t jumps, covered; /* the bytes that were read of the entered files */
     uint64_t jumped_to;      /* the file and the chunk, as one number */
@@ -117,24 +120,39 @@ static bool is_next_header(const struct swarm_series *series, size_t at)
            (at == series->current + 1 || series->files[at - 1].wanted == WANTED_HEADER);
 }
 
-/* A swarm takes long to run empty and to fill again, so the window of the first file reaches a little into the second.
- * Importers need more chunks to choose from, so they look earlier, and take a short second file whole. */
+/* A swarm takes long to run empty and to fill again, so the window of the first file reaches a little into the second. */
 static void look_past_end(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &series->files[at].sibling.content);
-    const bool is_imported = swarm_import_is_active(fetch);
     if (fetch == NULL || !swarm_reader_has_company(fetch) || !swarm_reader_is_in_order(swarm, fetch) ||
-        fetch->large->present < replica_max(fetch->large->chunks / (is_imported ? IMPORTED_PART : 2),
+        fetch->large->present < replica_max(fetch->large->chunks / 2,
                                             replica_excess(fetch->large->chunks, swarm_lead(fetch->large))))
         return;
     series->has_company = true;
-    const struct file *next = &series->files[at + 1];
-    if (at + 1 == series->n || next->wanted >= WANTED_START ||
-        next->sibling.pattern != series->files[at].sibling.pattern)
+    if (at + 1 < series->n && series->files[at + 1].wanted < WANTED_START &&
+        series->files[at + 1].sibling.pattern == series->files[at].sibling.pattern)
+        want(series, at + 1, WANTED_START);
+}
+
+/* One short file has too few chunks to keep several importers busy. The guess is made only once for a series, so that readers
+ * of every n-th file lose little. */
+static void give_head_start(const struct gossip_swarm *swarm, struct swarm_series *series)
+{
+    const struct file *first = &series->files[series->current];
+    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &first->sibling.content);
+    uint64_t chunks = 0;
+    if (!swarm_import_pace_is_shared(fetch) || !swarm_reader_is_in_order(swarm, fetch) ||
+        fetch->large->began_at_end || fetch->large->present < HEAD_START_AFTER ||
+        chunks_of(first) > HEAD_START_CHUNKS)
         return;
-    const bool is_short = chunks_of(next) <= replica_min(swarm_lead(fetch->large),
-                                                         gossip_swarm_window_chunks(swarm->cache_bytes));
-    want(series, at + 1, is_imported && is_short ? WANTED_AHEAD : WANTED_START);
+    series->had_head_start = series->has_company = true;
+    for (size_t i = series->current + 1; i < series->n && i <= series->current + AHEAD_MAX; i++) {
+        chunks += chunks_of(&series->files[i]);
+        if (chunks > replica_min(HEAD_START_CHUNKS, gossip_swarm_window_chunks(swarm->cache_bytes)) ||
+            series->files[i].sibling.pattern != first->sibling.pattern)
+            return;
+        want(series, i, WANTED_AHEAD);
+    }
 }
 
 static void follow_order(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
@@ -378,9 +396,8 @@ static bool is_awaited(const struct gossip_swarm *swarm, const struct swarm_seri
 void swarm_series_pump(struct gossip_swarm *swarm)
 {
     REPLICA_LIST_EACH (struct swarm_series, series, &swarm->series, link) {
-        if (series->passed == 0 && !series->is_scattered && series->files[series->current].read_to > 1 &&
-            swarm->imports != NULL)
-            look_past_end(swarm, series, series->current); /* Among importers, one miss can last long. */
+        if (swarm->imports != NULL && !series->had_head_start && !series->is_scattered)
+            give_head_start(swarm, series);
         if (series->is_due)
             apply_some(swarm, series);
         if (swarm->now_ms < series->read_ms + (series->is_scattered ? SWARM_READER_MS : IDLE_MS))

@@ -14,6 +14,9 @@
  *
  * `encode` and `rebuild` are the bulk threads of the trainer and the voter in `tests/bench/weights.sh DIRECTORY safetensors --threads`.
  *
+ * `read` and `mount` are the CPU times of a program and its node for reads of 1 MiB in a writable mount, of data that is in the
+ * store and not in the mount's page cache. `local` is the same program on ext4.
+ *
  * `part` is an estimate: such a message is coded and handled, but wakes no thread. */
 const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .send = 905,
@@ -22,9 +25,9 @@ const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .unlocked = 450,
     .encode = 650,
     .rebuild = 1400,
-    .mount = 500,
-    .read = 640,
-    .local = 140,
+    .mount = 270,
+    .read = 490,
+    .local = 90,
     .loop = 42,
     .part = 3,
     .transport = 106,

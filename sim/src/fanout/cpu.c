@@ -152,7 +152,7 @@ static void write_piece(struct fan *fan, struct connection *connection, const st
         thread->free_ns += wait_ns;
     }
     connection->is_buffering = buffer_has_room(&self->store, segment);
-    if (!connection->is_buffering)
+    if (!connection->is_buffering && segment->piece.kind == REPLICA_PIECE_CHUNK)
         wait_for_lane(fan, thread, &self->machine->disk_write, segment->arrival_ns, size);
 }
 

@@ -438,7 +438,7 @@ static void one_reader_gets_7_gb_per_second_from_a_distant_bucket(void **state)
     begin_distant_bucket(&options, 30);
     assert_true(run_and_forget(&options).steady_rate > 7e9);
     begin_distant_bucket(&options, 100);
-    assert_true(run_and_forget(&options).steady_rate > 7e9);
+    assert_true(run_and_forget(&options).steady_rate > 8e9); /* Late ids would leave about 7. */
 }
 
 static void the_link_and_the_setting_limit_the_window(void **state)

@@ -14,6 +14,7 @@
 #define REFERRED_MS     250 /* between questions about a slot that another node has leased */
 #define URGENT_EXTRA    2   /* downloads beyond the window for a reader that waits */
 #define RACED_PEERS_MAX 3   /* More peers than these are not slow all at once. */
+#define PAGES_AHEAD     2
 #define BUSY_FACTOR     8
 #define SCANNED_WORDS   64 /* of one wanted range */
 
@@ -209,6 +210,10 @@ static void add_candidates(struct plan *plan)
     /* The window moves by one chunk at a time, and each would become a request of its own. */
     if (ahead_to < large->chunks && ahead_to >= large->read_at + 2 * SWARM_IMPORT_CHUNKS)
         ahead_to -= ahead_to % SWARM_IMPORT_CHUNKS;
+    /* A long window would stop for one latency at each page whose ids are missing. */
+    for (uint32_t i = 1, page = ahead_to / REPLICA_PAGE_CHUNKS;
+         ahead_to > large->read_at + SWARM_AHEAD_MAX && i <= PAGES_AHEAD && page + i < large->pages; i++)
+        add_ids(plan, page + i);
     if (ahead_to > large->read_at)
         add_range(plan, large->read_at, ahead_to);
     if (swarm_fetch_whole(fetch))

@@ -187,20 +187,6 @@ class OneNode(Case):
         self.check(self.voter, files)
 
     @needs_fuse
-    def test_a_mount_reads_only_the_tail_and_reports_a_change(self):
-        self.create(huge=Huge(), changed=b"1")
-        at = self.mount(self.voter)
-        with open(f"{at}/huge", "rb") as file:
-            file.seek(-65536, os.SEEK_END)
-            self.assertEqual(file.read(), b"x" * 65536)
-        self.put({"changed": b"2"})
-        with self.assertRaises(OSError) as caught, open(f"{at}/changed", "rb") as file:
-            file.read()
-        self.assertEqual(caught.exception.errno, errno.ESTALE)
-        self.assertIn(f"s3://bucket/{self.volume}/changed: the object was changed", self.voter.tail())
-        self.assertLessEqual(sum(self.bucket.sizes), 8 * MIB)
-
-    @needs_fuse
     def test_a_copy_into_an_ordinary_mount_has_its_own_data(self):
         files = self.create(small=noise(100000), large=noise(3 * MIB))
         source = self.mount(self.voter)
@@ -344,7 +330,23 @@ class Fleet(Case):
         self.assertLess(self.copies(files), 1.9)
 
 
-class SmallCache(Case):
+class LargeObjects(Case):
+    """These have their own cluster, because damage.py reads every data file of a node into memory."""
+
+    @needs_fuse
+    def test_a_mount_reads_only_the_tail_and_reports_a_change(self):
+        self.create(huge=Huge(), changed=b"1")
+        at = self.mount(self.voter)
+        with open(f"{at}/huge", "rb") as file:
+            file.seek(-65536, os.SEEK_END)
+            self.assertEqual(file.read(), b"x" * 65536)
+        self.put({"changed": b"2"})
+        with self.assertRaises(OSError) as caught, open(f"{at}/changed", "rb") as file:
+            file.read()
+        self.assertEqual(caught.exception.errno, errno.ESTALE)
+        self.assertIn(f"s3://bucket/{self.volume}/changed: the object was changed", self.voter.tail())
+        self.assertLessEqual(sum(self.bucket.sizes), 8 * MIB)
+
     def test_a_file_passes_through_a_smaller_cache(self):
         files = self.create(large=noise(40 * MIB))
         self.check(self.cluster.add_cache("small", "--cache-size", "16M", credentials=True), files)

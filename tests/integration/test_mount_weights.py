@@ -6,10 +6,12 @@ import fcntl
 import json
 import mmap
 import os
+import shutil
 import signal
 import subprocess
 import sys
 import unittest
+import unittest.mock
 
 import remora
 from restarts import KERNEL
@@ -33,7 +35,8 @@ def cached_pages(fd):
 class Case(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.cluster = cls.enterClassContext(remora.Cluster(1))
+        with unittest.mock.patch("tempfile.tempdir", "/dev/shm"):  # A busy disk would end a preload, and overlayfs has no passthrough.
+            cls.cluster = cls.enterClassContext(remora.Cluster(1))
         cls.voter = cls.cluster[1]
         cls.voter.cli("volume", "create", "v")
         cls.data = {name: os.urandom(LARGE) for name in [*SHARDS, "table"]}
@@ -45,6 +48,7 @@ class Case(unittest.TestCase):
     def mount(self, *options, volume="v@live", settings=()):
         type(self).caches += 1
         self.cache = self.cluster.add(f"cache{self.caches}", *settings).start()
+        self.addCleanup(shutil.rmtree, self.cache.data)
         self.addCleanup(self.cache.kill)
         self.cache.wait_cluster()
         self.top = self.enterContext(mounted(self.cache, volume, *options))

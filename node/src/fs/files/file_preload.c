@@ -10,12 +10,16 @@
 
 #define SIBLINGS_MAX 256
 #define AHEAD_MAX    32 /* shards in flight for all programs; further ones wait for their open */
+/* A disk that lags behind the network is still awaited if it is as fast as a mapped read without passthrough, or if it takes all
+ * shards in a brief time. */
+#define FAST_DISK_RATE 1000000000 /* bytes per second */
+#define BRIEF_S        3
 
 struct shard {
     struct replica_link link;
     struct node_files *files;
     struct replica_content_id content;
-    uint64_t request;
+    uint64_t request, model_bytes;
 };
 
 /* Sets preloading->next, and returns the size of all shards. */
@@ -39,9 +43,11 @@ static uint64_t find_shards(struct node_file_preloading *preloading, const struc
     return bytes;
 }
 
-static bool is_disk_slow(const struct node_files *files)
+static bool is_disk_slow(const struct node_files *files, uint64_t model_bytes)
 {
-    return replica_contents_buffer_status(files->contents).is_bottleneck;
+    const struct replica_buffer_status status = replica_contents_buffer_status(files->contents);
+    return status.is_bottleneck && status.disk_rate < FAST_DISK_RATE &&
+           status.disk_rate < model_bytes / BRIEF_S;
 }
 
 /* The next shards */
@@ -52,7 +58,7 @@ static void on_shard(void *context, int code, const uint8_t *result, size_t n, b
     (void)code; /* The shard's own open tries again. */
     (void)result;
     (void)n;
-    if (!final && !is_disk_slow(shard->files))
+    if (!final && !is_disk_slow(shard->files, shard->model_bytes))
         return;
     if (!final)
         node_request_cancel(shard->files->node, shard->request);
@@ -60,7 +66,8 @@ static void on_shard(void *context, int code, const uint8_t *result, size_t n, b
     free(shard);
 }
 
-static void prefetch_shard(struct node_file *file, const struct replica_content_id *content)
+static void prefetch_shard(struct node_file *file, const struct replica_content_id *content,
+                           uint64_t model_bytes)
 {
     struct node_files *files = file->files;
     const struct gossip_peer_request request = {
@@ -74,7 +81,7 @@ static void prefetch_shard(struct node_file *file, const struct replica_content_
     struct shard *shard = malloc(sizeof *shard);
     if (shard == NULL)
         return;
-    *shard = (struct shard){.files = files, .content = *content};
+    *shard = (struct shard){.files = files, .content = *content, .model_bytes = model_bytes};
     replica_list_append(&files->shards, &shard->link);
     shard->request = node_request(files->node, &request, on_shard, shard);
 }
@@ -91,14 +98,14 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
 {
     struct node_file_preloading *preloading = fetching->context;
     for (size_t i = 0; code == 0 && i < preloading->next_n; i++)
-        prefetch_shard(preloading->file, &preloading->next[i]);
+        prefetch_shard(preloading->file, &preloading->next[i], preloading->model_bytes);
     preloading->done(preloading->context);
 }
 
 static bool gives_up(struct node_file_fetching *fetching)
 {
     struct node_file_preloading *preloading = fetching->context;
-    return is_disk_slow(fetching->file->files) || file_fetch_lacks_space(fetching) ||
+    return is_disk_slow(fetching->file->files, preloading->model_bytes) || file_fetch_lacks_space(fetching) ||
            preloading->is_abandoned(preloading->context);
 }
 
@@ -116,8 +123,9 @@ static void begin_preload(void *context)
                                                        .done = on_fetched,
                                                        .is_abandoned = gives_up,
                                                        .context = preloading};
-    if (!files_content(file, &content) || is_disk_slow(file->files) ||
-        find_shards(preloading, &content) > prefetch_capacity(file->files->node))
+    preloading->model_bytes = files_content(file, &content) ? find_shards(preloading, &content) : UINT64_MAX;
+    if (preloading->model_bytes > prefetch_capacity(file->files->node) ||
+        is_disk_slow(file->files, preloading->model_bytes))
         preloading->done(preloading->context);
     else if (!preloading->needs_descriptor && node_file_source_is_local(file))
         on_fetched(&preloading->fetching, 0);

@@ -22,6 +22,7 @@ struct node_file_preloading {
     struct node_file_fetching fetching;
     struct replica_content_id next[NODE_FILE_PRELOAD_AHEAD];
     size_t next_n;
+    uint64_t model_bytes; /* of all shards */
 };
 
 /* Any thread. */

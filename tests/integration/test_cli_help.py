@@ -31,7 +31,7 @@ VALUES = {
     "volume create --history": "1d", "volume create --free-history": "off", "volume set --history": "7d", "volume set --free-history": "on",
     "volume gc --history": "v", "volume create --voters": "1", "volume voters --set": "{name}", "dashboard --hours": "1", "top --interval": "1", "top --sort": "size",
     "ls --local": "", "cat --offset": "1", "cat --length": "1", "put --exclude": "x", "put --exclude-from": "{at}/tree/f", "get --exclude": "x",
-    "get --label": "{label}",
+    "get --label": "{label}", "mount --preload": "--read-only",
     "get --exclude-from": "{at}/tree/f", "mount --cache-time": "1s --shared", "mount --uid": "1", "mount --gid": "1", "mount --commit": "manual", "run --volume": "v:{at}/other", "run --label": "l{n}",
     "log --limit": "1", "commit --label": "{label}", "reload --label": "{label}", "hold --label": "{label}", "discard --label": "{label} v -y",
     "commit --group": "g --size 1 --rank 0", "commit --size": "1 --group g --rank 0", "commit --rank": "0 --group g --size 1",

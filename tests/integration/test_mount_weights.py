@@ -35,7 +35,8 @@ def cached_pages(fd):
 class Case(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        with unittest.mock.patch("tempfile.tempdir", "/dev/shm"):  # A busy disk would end a preload, and overlayfs has no passthrough.
+        memory = "/dev/shm" if shutil.disk_usage("/dev/shm").free > 512 * MIB else None  # A busy disk could end a preload.
+        with unittest.mock.patch("tempfile.tempdir", memory):
             cls.cluster = cls.enterClassContext(remora.Cluster(1))
         cls.voter = cls.cluster[1]
         cls.voter.cli("volume", "create", "v")

@@ -132,7 +132,7 @@ class Csi(unittest.TestCase):
         self.assertCountEqual(listed, found)
         # A StorageClass takes all but the first three.
         self.assertCountEqual(list(listed)[:3], [name for name, chooses_data in found.items() if chooses_data == "true"])
-        self.assertEqual(listed["timeout"], f"{constant('NODE_FILES_TIMEOUT_MS') // 1000} s")
+        self.assertEqual(listed["timeout"], f"{constant('mount_words.TIMEOUT_MS') // 1000} s; read-only {constant('READ_ONLY_TIMEOUT_MS') // 60000} minutes")
 
     def test_calls(self) -> None:
         self.assertCountEqual([call for row in table("csi.md", "Calls") for call in row[0].split(", ")],

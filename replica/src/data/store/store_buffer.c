@@ -9,6 +9,7 @@
 #include <string.h>
 
 #define CAPACITY_SHARE 8      /* The buffer reserves at most this part of the cache, or two chunks. */
+#define SPARE_FACTOR   4
 #define BOTTLENECK_US  500000 /* A shorter backlog may be a pause of a fast disk. */
 
 static uint64_t hash_chunk(const struct store_item *item, uint32_t chunk)
@@ -47,7 +48,7 @@ bool store_buffer_is_full(const struct store *store)
     return store->buffer.used >= limit_of(store) / REPLICA_CHUNK_SIZE;
 }
 
-/* Allocations are reused until the buffer is empty. Otherwise each arena of the allocator could grow to the limit. */
+/* Allocations are reused, or each arena of the allocator could grow to the limit. They are freed as the buffer shrinks. */
 static void end_use(struct store *store, struct store_buffered *buffered)
 {
     struct store_buffer *buffer = &store->buffer;
@@ -55,11 +56,11 @@ static void end_use(struct store *store, struct store_buffered *buffered)
         return;
     replica_list_prepend(&buffer->spares, &buffered->link);
     pthread_cond_broadcast(&store->changed);
-    if (--buffer->used > 0)
-        return;
-    buffer->is_in_use = false;
-    buffer->behind_us += store_behind_now_us(store) - buffer->since_us;
-    while (buffer->spares.n > 0)
+    if (--buffer->used == 0) {
+        buffer->is_in_use = false;
+        buffer->behind_us += store_behind_now_us(store) - buffer->since_us;
+    }
+    while (buffer->spares.n > SPARE_FACTOR * buffer->used)
         free(REPLICA_ITEM(replica_list_pop(&buffer->spares), struct store_buffered, link));
 }
 

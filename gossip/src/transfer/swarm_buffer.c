@@ -65,6 +65,12 @@ bool swarm_buffer_is_short(const struct gossip_swarm *swarm)
     return buffer.consumed > buffer.limit * 3 / 8;
 }
 
+bool swarm_buffer_is_passing(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    return replica_contents_buffer_status(swarm->contents).is_bottleneck &&
+           swarm_space_is_transient(swarm, fetch);
+}
+
 bool swarm_buffer_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
     const enum replica_write_mode mode = update_mode(swarm, fetch);

@@ -18,6 +18,8 @@ bool swarm_buffer_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
 uint32_t swarm_buffer_window(const struct gossip_swarm *swarm, uint32_t n);
 /* Whether the buffer is close to dropping chunks, so that data which is not read soon would be fetched twice. */
 bool swarm_buffer_is_short(const struct gossip_swarm *swarm);
+/* Whether the content passes through memory. Other readers of it probably drop its chunks too. */
+bool swarm_buffer_is_passing(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Whether all chunks have arrived, and some are not stored yet. */
 bool swarm_buffer_is_draining(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The periodic check of a large fetch. True: it only waits for the disk. */

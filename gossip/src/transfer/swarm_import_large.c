@@ -7,6 +7,7 @@
 
 #include "replica/number.h"
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_buffer.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -441,6 +442,8 @@ static uint32_t tolerated_ms(const struct gossip_swarm *swarm, const struct swar
         return REFERRED_MS;
     if (holder->heard_ms == 0 || (holder->state == SWARM_LACKS && holder->imports))
         return BUCKET_LEASE_NEVER;
+    if (swarm_buffer_is_passing(swarm, holder->fetch)) /* The chunk of an older lease has been dropped. */
+        return REFERRED_MS + 2 * swarm->imports->pace.job_ms;
     if (holder->state != SWARM_WHOLE && !holder->imports) /* The lease was granted before it said so. */
         return (uint32_t)(swarm->now_ms - holder->heard_ms) + REFERRED_MS;
     if (holder->state == SWARM_WHOLE &&

@@ -9,6 +9,7 @@
 #include "replica/span.h"
 
 #include "transfer/swarm_bases.h"
+#include "transfer/swarm_buffer.h"
 #include "transfer/swarm_origin.h"
 
 #include <assert.h>
@@ -386,11 +387,12 @@ static bool needs_drawing(const struct swarm_holder *holder)
 
 /* Readers that load a model together need the same chunk next. If few nodes have it, these would send it to everybody,
  * and nobody would have anything to pass on. */
-static bool is_contended(const struct swarm_holder *holder, struct swarm_run run)
+static bool is_contended(const struct gossip_swarm *swarm, const struct swarm_holder *holder,
+                         struct swarm_run run)
 {
     uint32_t copies;
     return needs_drawing(holder) && run.kind == REPLICA_PIECE_CHUNK &&
-           swarm_reader_has_company(holder->fetch) &&
+           (swarm_reader_has_company(holder->fetch) || swarm_buffer_is_passing(swarm, holder->fetch)) &&
            !swarm_pick_count_copies(holder->fetch, run.index, &copies);
 }
 
@@ -404,7 +406,7 @@ static bool pick_for_reader(struct gossip_swarm *swarm, const struct swarm_holde
     for (size_t i = 0; i < SPANS_MAX && find_span(swarm, holder->fetch, span.end, &span); i++) {
         if (!pick_in_span(swarm, holder, span, from, length, ret_run))
             continue;
-        if (!is_contended(holder, *ret_run))
+        if (!is_contended(swarm, holder, *ret_run))
             return true;
         if (swarm_reader_defers(swarm, holder->fetch))
             return false;

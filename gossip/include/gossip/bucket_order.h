@@ -125,7 +125,7 @@ struct gossip_bucket_result {
     const char *reason; /* for users, and without secrets; "" after a success */
     const uint8_t *data;
     size_t size;
-    uint32_t throttles; /* attempts that the server answered with 429 or 503 */
+    uint32_t throttles; /* transfers in this direction that have got 429 or 503 since the last such result */
 };
 
 #endif

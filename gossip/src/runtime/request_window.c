@@ -16,7 +16,7 @@
 /* Requests that are slower than this (in µs per MiB) share a slow link, which was saturated before they were measured. */
 #define COST_MAX  125000
 #define MEMORY_MS 5000 /* for which a measurement holds */
-/* With one step down for each throttled attempt, 3 % of the attempts are throttled. A stray 503 costs almost nothing. */
+/* With one step down for each throttled request, 3 % of them are throttled. A stray 503 costs almost nothing. */
 #define THROTTLED_SUCCESSES 32
 
 void request_window_init(struct request_window *window, uint32_t size, uint32_t limit)
@@ -38,10 +38,10 @@ struct gossip_bucket_window request_window_get(const struct request_window *wind
     return current;
 }
 
-void request_window_throttle(struct request_window *window, uint32_t attempts, uint64_t now_ms)
+void request_window_throttle(struct request_window *window, uint32_t requests, uint64_t now_ms)
 {
     window->size =
-        (uint32_t)replica_max(1, replica_excess(request_window_get(window, now_ms).size, attempts));
+        (uint32_t)replica_max(1, replica_excess(request_window_get(window, now_ms).size, requests));
     window->throttled_until_ms = now_ms + MEMORY_MS;
 }
 

@@ -20,7 +20,7 @@ struct request_window {
     enum gossip_window_state state; /* at sample_ms */
 };
 
-/* A request that has succeeded without throttling. */
+/* A request that has succeeded. */
 struct request_sample {
     uint64_t took_ms;
     uint64_t bytes;     /* 0: it was too short to be compared with others */
@@ -29,8 +29,8 @@ struct request_sample {
 
 void request_window_init(struct request_window *window, uint32_t size, uint32_t limit);
 void request_window_note(struct request_window *window, struct request_sample sample, uint64_t now_ms);
-/* The server has answered so many attempts of one request with 429 or 503. */
-void request_window_throttle(struct request_window *window, uint32_t attempts, uint64_t now_ms);
+/* The server has answered so many requests with 429 or 503. */
+void request_window_throttle(struct request_window *window, uint32_t requests, uint64_t now_ms);
 struct gossip_bucket_window request_window_get(const struct request_window *window, uint64_t now_ms);
 
 #endif

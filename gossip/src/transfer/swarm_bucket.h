@@ -50,7 +50,7 @@ struct bucket_download {
     void *context;
     struct replica_buffer
         prefix; /* what has arrived of the prefix of the only extent; the caller closes it */
-    uint32_t throttles; /* of its requests so far */
+    uint32_t throttles; /* that its results have reported */
     /* Private: */
     uint32_t part;    /* of that prefix: the next one */
     bool has_guessed; /* The first parts were not downloaded. */

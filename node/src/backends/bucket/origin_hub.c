@@ -134,7 +134,6 @@ static void response_ended(struct http_request *http)
     const bool is_answered = http->failure == HTTP_OK && !http_client_is_transient(status);
     node_bucket_ledger_add_traffic(&task->orders->ledger, &task->order->volume,
                                    is_head(http) ? NODE_BUCKET_HEAD : NODE_BUCKET_GET, &http->traffic);
-    task->throttles += (uint32_t)http->traffic.throttles;
     read->has_lost_shortcut = read->has_shortcut && is_answered && status / 100 == 4;
     if (shortcut != NULL)
         review_shortcut(shortcut, read);
@@ -172,6 +171,7 @@ static void send_request(struct node_bucket_task *task, bool may_ask_head)
                                        .headers_n = !read->has_shortcut && settings->hub.bearer.size > 0,
                                        .is_ranged = !asks_head,
                                        .redirects_max = REDIRECTS_MAX,
+                                       .throttles = node_bucket_task_throttles(task),
                                        .prepare = choose_range,
                                        .done = response_ended,
                                        .context = task};

@@ -46,7 +46,6 @@ static void request_ended(struct s3_request *request)
         [S3_COPY] = NODE_BUCKET_COPY};
     struct node_bucket_task *task = request->context;
     const enum s3_cause cause = request->error.cause;
-    task->throttles += (uint32_t)request->traffic.throttles;
     if (request->traffic.requests > 0) {
         node_bucket_ledger_add_traffic(&task->orders->ledger, &task->order->volume,
                                        OPERATIONS[request->operation], &request->traffic);
@@ -55,10 +54,21 @@ static void request_ended(struct s3_request *request)
     task->next(task);
 }
 
+/* Any result reports them. A throttled request itself ends late, because new requests take the server's free capacity. */
+uint32_t *node_bucket_task_throttles(const struct node_bucket_task *task)
+{
+    if (task->order->operation == GOSSIP_BUCKET_FETCH)
+        return &task->orders->download_throttles;
+    return task->order->operation == GOSSIP_BUCKET_PUT && task->order->extents_n > 0
+               ? &task->orders->upload_throttles
+               : NULL;
+}
+
 void node_bucket_task_send(struct node_bucket_task *task, node_bucket_step_fn *next)
 {
     task->next = next;
     task->request.done = request_ended;
+    task->request.throttles = node_bucket_task_throttles(task);
     s3_client_submit(task->site->client != NULL ? task->site->client : task->orders->client, &task->request);
     if (atomic_load(&task->is_cancelled))
         s3_client_cancel(&task->request);
@@ -165,7 +175,11 @@ static void report_result(void *context)
     }
     count_result(task);
     result.code = task->code;
-    result.throttles = task->throttles;
+    uint32_t *throttles = node_bucket_task_throttles(task);
+    if (throttles != NULL) {
+        result.throttles = *throttles;
+        *throttles = 0;
+    }
     result.data = task->data.data;
     result.size = task->code == 0 ? task->data.size : 0;
     host->report(host->context, &event, false);

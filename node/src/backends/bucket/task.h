@@ -34,6 +34,7 @@ struct node_bucket_orders {
     struct s3_client *client; /* NULL until it has started */
     struct node_bucket_hasher *hasher;
     bool is_starting;
+    uint32_t download_throttles, upload_throttles; /* that no result has reported yet */
     struct s3_settings settings; /* The job `start` writes these two. */
     struct s3_error start_error;
     struct replica_list sites; /* at most one for each bucket that the registry has named */
@@ -68,7 +69,6 @@ struct node_bucket_task {
     struct node_bucket_origin_read *origin; /* during the request to an origin */
     struct node_bucket_decryptor *decryptor;
 
-    uint32_t throttles;
     int code;
     struct s3_error error; /* Its cause is S3_OK after a failure for which the bucket is not to blame. */
     struct replica_buffer data;
@@ -78,6 +78,8 @@ struct node_bucket_task {
 void node_bucket_task_run(struct node_bucket_task *task, struct node_workers *workers,
                           void (*run)(struct node_job *job), node_bucket_step_fn *next);
 void node_bucket_task_send(struct node_bucket_task *task, node_bucket_step_fn *next);
+/* The counter for the task's throttled requests; NULL: it moves no file data. */
+uint32_t *node_bucket_task_throttles(const struct node_bucket_task *task);
 /* Resets task->request to one for the order's key or URL. */
 struct s3_request *node_bucket_task_request(struct node_bucket_task *task, enum s3_operation operation);
 

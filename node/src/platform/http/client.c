@@ -194,7 +194,6 @@ static void count_attempt(struct http_counters *counters, const struct http_requ
     counters->requests++;
     counters->errors +=
         request->failure == HTTP_OK ? request->response.status >= 400 : request->failure != HTTP_CANCELLED;
-    counters->throttles += is_throttled(request);
     counters->connections += outcome->connections;
     counters->bytes_sent += outcome->bytes_sent;
     counters->bytes_received += outcome->bytes_received;
@@ -210,6 +209,8 @@ static void attempt_ended(void *context)
     client->lane_loads[request->internal.lane]--;
     count_attempt(&client->counters, request);
     count_attempt(&request->traffic, request);
+    if (request->throttles != NULL && request->attempts == 1 && is_throttled(request))
+        ++*request->throttles;
     if (atomic_load(&request->internal.is_cancelled))
         free(outcome->redirect);
     else if (outcome->redirect != NULL)

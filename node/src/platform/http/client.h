@@ -57,7 +57,6 @@ struct http_counters {
     uint64_t requests; /* attempts, including retries and redirects */
     uint64_t retries;
     uint64_t errors; /* attempts without a response, or with a status from 400 on */
-    uint64_t throttles; /* responses with the status 429 or 503 */
     uint64_t connections;
     uint64_t bytes_sent, bytes_received;
 };
@@ -85,6 +84,8 @@ struct http_request {
     bool is_slow; /* The server works on it for long, so it may be silent for at least 30 s. */
     /* For this long after the request's first trouble, a 429 or 503 is retried without counting as an attempt. */
     uint32_t throttle_ms;
+    uint32_t
+        *throttles; /* Unless NULL, the loop increments it as soon as the first attempt gets 429 or 503. */
 
     /* Optional, on the loop before each attempt: may set the fields above, to sign them. False: out of memory. */
     bool (*prepare)(struct http_request *request);

@@ -75,6 +75,7 @@ static bool prepare_attempt(struct http_request *http)
     const struct s3_credentials *credentials = NULL;
     if (request->before_attempt != NULL)
         request->before_attempt(request);
+    http->throttles = request->throttles;
     http->throttle_ms = request->outlasts_throttling && client->settings.http.attempts == 0 ? THROTTLE_MS : 0;
     if (needs_credentials(request)) {
         (void)s3_provider_is_ready(client->provider); /* a long queue also keeps them renewed */
@@ -118,7 +119,6 @@ static void add_traffic(struct http_counters *sum, const struct http_counters *m
     sum->requests += more->requests;
     sum->retries += more->retries;
     sum->errors += more->errors;
-    sum->throttles += more->throttles;
     sum->connections += more->connections;
     sum->bytes_sent += more->bytes_sent;
     sum->bytes_received += more->bytes_received;

@@ -94,6 +94,7 @@ struct s3_request {
     unsigned part;                  /* from 1 to S3_PARTS_MAX */
     char (*etags)[S3_ETAG_MAX + 1]; /* of all parts, in order */
     size_t etags_n;
+    uint32_t *throttles; /* as in struct http_request */
     /* Retry for minutes while the server throttles, unless the user has limited the attempts. The caller may clear
      * it at any time. */
     bool outlasts_throttling;

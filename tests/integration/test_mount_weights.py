@@ -6,6 +6,7 @@ import fcntl
 import json
 import mmap
 import os
+import random
 import shutil
 import signal
 import subprocess
@@ -154,6 +155,22 @@ class Passthrough(Case):
             self.assertTrue(os.path.exists(f"{used}/table"))
         libc.munmap(ctypes.c_void_p(address), LARGE)
         remora.wait_for("the release expires", lambda: not os.path.exists(f"{used}/table"))
+
+    def test_concurrent_opens_never_mix_modes_while_the_file_arrives(self):
+        """The kernel would fail such an open with EIO."""
+        def load(stop):
+            while not stop.is_set():
+                at = random.randrange(LARGE)
+                with open(f"{self.top}/{name}", "rb", buffering=0) as file, mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ) as mapped:
+                    self.assertTrue(os.pread(file.fileno(), MIB, at) == self.data[name][at:at + MIB] == mapped[at:at + MIB])
+
+        self.mount("--follow")
+        name = SHARDS[0]
+        for _ in range(remora.scale(2, 30)):
+            remora.wait_for("the eviction", lambda: self.cache.cli("evict", "v", check=None) and not self.is_local(name))
+            with remora.Threads(*[load] * 4):
+                self.cache.cli("evict", "v", check=None)
+                remora.wait_for("the whole file", lambda: self.is_local(name))
 
     def test_cold_reads_of_a_model_file_bypass_the_page_cache(self):
         self.mount()

@@ -32,3 +32,5 @@ def test_a_mount_takes_a_timeout(node, volume, tmp_path):
         pytest.skip("needs /dev/fuse and root")
     with volume.mount(tmp_path, timeout=600), node.api() as api:
         assert [mount["read_timeout_ms"] for mount in api.call("mount.list")["mounts"]] == [600000]
+    with volume.with_mount_options(read_only=True).mount(tmp_path, preload=True), node.api() as api:
+        assert [(mount["read_timeout_ms"], mount["preload"]) for mount in api.call("mount.list")["mounts"]] == [(600000, True)]

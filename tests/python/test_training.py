@@ -125,7 +125,7 @@ def test_a_server_follows_the_tag_production_and_is_rolled_back(cluster):
     train(cluster.nodes[1:3], "--steps=10", "--keep=1")
     cluster[1].cli("tag", "runs", "v1")
     cluster[1].cli("tag", "runs@v1", "production")
-    with example(cluster[5], "runs@production:follow=warm", "serve_production.py", "--port=0") as server:
+    with example(cluster[5], "runs@production:follow=warm:preload", "serve_production.py", "--port=0") as server:
         port = int(server.stdout.readline().removeprefix("serving step-00000010 on port "))
         first = ask()
         train(cluster.nodes[1:3], "--steps=100", "--keep=1")  # It rotates step 10 away.

@@ -496,6 +496,11 @@ static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)
 static void abandon_stalled(struct gossip_swarm *swarm, struct gossip_update *update)
 {
     struct swarm_imports *imports = swarm->imports;
+    const uint64_t earliest_ms = imports->pace.arrival_ms + swarm->options.stalled_ms;
+    if (imports->jobs.n > 0 && swarm->now_ms < earliest_ms) {
+        gossip_update_wake(update, earliest_ms);
+        return;
+    }
     REPLICA_LIST_EACH (struct swarm_job, job, &imports->jobs, link) {
         const uint64_t since_ms =
             job->began_ms > imports->pace.arrival_ms ? job->began_ms : imports->pace.arrival_ms;

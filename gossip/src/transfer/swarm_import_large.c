@@ -29,6 +29,7 @@ struct plan {
     struct swarm_fetch *fetch;
     enum reliance reliance;
     struct bucket_lease_request request;
+    uint32_t highest; /* No candidate is above this slot. */
     uint32_t quota;  /* the most units to lease */
     uint32_t relied; /* bit i: the i-th holder does not import, and has a wanted chunk that no importer has */
 };
@@ -76,14 +77,13 @@ uint64_t swarm_import_bytes_in_flight(const struct gossip_swarm *swarm, const st
     uint64_t bytes = 0;
     if (fetch->import == NULL)
         return 0;
+    const uint32_t first_slot = slot_of(fetch, REPLICA_PIECE_CHUNK, 0);
     REPLICA_LIST_EACH (const struct swarm_job, job, &swarm->imports->jobs, link) {
-        for (uint32_t i = 0; job->import == fetch->import && job->extents_n > 0 && i < job->extents->count;
-             i++) {
-            const struct replica_piece piece =
-                replica_extent_piece(fetch->content.length, job->extents->first + i);
-            if (piece.kind == REPLICA_PIECE_CHUNK && !swarm_bit(fetch->large->have, piece.index))
-                bytes += REPLICA_CHUNK_SIZE;
-        }
+        if (job->import != fetch->import || job->extents_n == 0 || job->extents->first < first_slot)
+            continue;
+        for (uint32_t i = 0; i < job->extents->count; i++)
+            bytes +=
+                swarm_bit(fetch->large->have, job->extents->first - first_slot + i) ? 0 : REPLICA_CHUNK_SIZE;
     }
     return bytes;
 }
@@ -156,10 +156,11 @@ static void add_slot(struct plan *plan, uint32_t slot)
     struct bucket_lease_request *request = &plan->request;
     if (request->units_n == BUCKET_LEASE_UNITS_MAX || swarm_bit(plan->fetch->import->referred, slot))
         return;
-    for (size_t i = request->units_n; i > 0; i--)
+    for (size_t i = request->units_n; slot <= plan->highest && i > 0; i--)
         if (request->units[i - 1] == slot)
             return;
     request->units[request->units_n++] = slot;
+    plan->highest = (uint32_t)replica_max(plan->highest, slot);
 }
 
 /* The root, or the ids of that page's chunks. */

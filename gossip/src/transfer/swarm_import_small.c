@@ -164,6 +164,7 @@ static struct swarm_index *find_index(const struct gossip_swarm *swarm, const st
 static void list_block(struct swarm_job *job, struct swarm_index *index)
 {
     job->state = SWARM_JOB_CHOOSING;
+    job->swarm->imports->may_choose = true;
     index->used_ms = job->swarm->now_ms;
     job->listed = index->n == 0 ? NULL : malloc(index->n * sizeof *job->listed);
     for (size_t i = 0; job->listed != NULL && i < index->n; i++) {
@@ -500,13 +501,22 @@ static void start_queued(struct gossip_swarm *swarm)
     }
 }
 
+static void continue_choosing(struct swarm_imports *imports)
+{
+    imports->may_choose = false;
+    REPLICA_LIST_EACH (struct swarm_job, job, &imports->jobs, link)
+        if (job->state == SWARM_JOB_CHOOSING) {
+            imports->may_choose = true;
+            choose_files(job);
+        }
+}
+
 void swarm_import_small_pump(struct gossip_swarm *swarm, bool is_timer)
 {
     struct swarm_imports *imports = swarm->imports;
     struct swarm_fetch *fetch;
-    REPLICA_LIST_EACH (struct swarm_job, job, &imports->jobs, link)
-        if (job->state == SWARM_JOB_CHOOSING)
-            choose_files(job);
+    if (imports->may_choose)
+        continue_choosing(imports);
     for (size_t n = 0; is_timer && n < SWARM_WORK_MAX && swarm->update->reads < GOSSIP_STEP_READS_MAX &&
                        (fetch = first_fetch(&imports->small)) != NULL;
          n++) {

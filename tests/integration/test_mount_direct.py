@@ -8,9 +8,9 @@ import struct
 import subprocess
 import unittest
 
-from remora import Threads, scratch
+from remora import Alone, Threads, scratch
 from restarts import ServiceTest
-from test_mount import FUSE
+from test_mount import FUSE, KERNEL, mounted
 from test_mount_writing import read, write
 
 MIB = 1 << 20
@@ -23,6 +23,7 @@ def cached_bytes(path):
 
 
 @unittest.skipUnless(FUSE, "needs FUSE")
+@unittest.skipIf(KERNEL < (6, 16), "older kernels keep the page cache")
 class Direct(ServiceTest):
     def map(self, name):
         return self.enterContext(mmap.mmap(self.open(name).fileno(), 0))
@@ -123,6 +124,18 @@ class Direct(ServiceTest):
         os.setxattr(writer.name, "security.capability", struct.pack("<5I", 0x02000000, 1 << 10, 0, 0, 0))
         writer.write(b"x")
         self.assertEqual(os.listxattr(writer.name), ["user.kept"])
+
+
+@unittest.skipUnless(FUSE, "needs FUSE")
+class OlderKernel(unittest.TestCase):
+    def test_writes_use_the_page_cache(self):
+        with Alone() as node:
+            node.stop()
+            node.start(prefix=("setarch", "--uname-2.6")).wait_cluster()
+            node.cli("volume", "create", "old")
+            with mounted(node, "old", "--commit", "manual") as top, open(f"{top}/f", "wb") as file:
+                file.write(bytes(3 * MIB))
+                self.assertGreater(cached_bytes(f"{top}/f"), 0)
 
 
 if __name__ == "__main__":

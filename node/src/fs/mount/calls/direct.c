@@ -10,6 +10,8 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #define HASH_FACTOR 0x9e3779b1u
@@ -23,6 +25,13 @@ struct mount_direct {
     bool has_readers;
 };
 
+/* Older kernels write back copies of pages, for which a drop does not wait. Such a copy could undo a direct write. */
+static bool drops_wait_for_writeback(void)
+{
+    struct utsname kernel;
+    return uname(&kernel) == 0 && strverscmp(kernel.release, "6.16") >= 0;
+}
+
 /* Logs, small files and files that are being read would lose more by dropping pages than they save. */
 bool mount_direct_suits(struct node_mount *mount, const struct mount_inode *inode,
                         const struct fuse_file_info *info)
@@ -33,7 +42,7 @@ bool mount_direct_suits(struct node_mount *mount, const struct mount_inode *inod
     const bool suits =
         inode->opens == inode->writers && (inode->found.size == 0 || inode->found.size >= MOUNT_DATA_MAX);
     pthread_mutex_unlock(&mount->inodes.lock);
-    return suits;
+    return suits && drops_wait_for_writeback();
 }
 
 void mount_direct_reset(struct mount_inode *inode)

@@ -7,7 +7,8 @@
  *   2. If the kernel may have pages in that range, it has the kernel write them back and drop them.
  *   3. It writes the data. No page has the old bytes by then, so no writeback can undo the write.
  *
- * The kernel holds the inode's lock meanwhile, so a file has one such write at a time. Shared mounts do not use this. */
+ * The kernel holds the inode's lock meanwhile, so a file has one such write at a time. Shared mounts and kernels
+ * before Linux 6.16 do not use this. */
 #ifndef NODE_MOUNT_DIRECT_H
 #define NODE_MOUNT_DIRECT_H
 

@@ -23,7 +23,7 @@ PAGES = ["README.md", "docs/reference/performance.md"]
 RESULTS = "docs/reference/performance/results.json"
 PLOTS = {"cold-start": "seconds until the last node has read the model", "weights": "seconds until the last server has the new weights",
          "juicefs": "seconds"}
-RIVALS = {"JuiceFS": "juicefs", "Dragonfly": "dfget", "aria2": "aria2c", "rsync": "rsync", "zstd": "zstd"}
+RIVALS = {"JuiceFS": "juicefs", "Dragonfly": "dfget", "aria2": "aria2c", "rclone": "rclone", "rsync": "rsync", "zstd": "zstd"}
 TRIAL_SCALE = 0.06
 
 

@@ -53,7 +53,9 @@ def headline(tables: dict[str, Table]) -> str:
 | **New weights.** 4 servers get 269 MB, with 2.5 % of the weights changed, at 200 Mbit/s | {time("weights", "Remora", "last server")} \
 | `zstd --patch-from`: {time("weights", "zstd --patch-from", "last server")} |
 | **Checkpoint.** A node writes 512 MiB to a bucket at 600 Mbit/s | {time("writing", "Remora, to a bucket", "written at once")} \
-| JuiceFS: {time("writing", "JuiceFS, to a bucket", "written at once")} |"""
+| JuiceFS: {time("writing", "JuiceFS, to a bucket", "written at once")} |
+| **Fast links, simulated.** 31 nodes read 16 GiB through mounts at 100 Gbit/s | {time("simulated", "31 nodes, 100 Gbit/s", "simulated time")} \
+| one copy over such a link: 1.37 s |"""
 
 
 def setups(results: dict[str, Result]) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from fanout_rows import SIMULATOR
 
 HERE = pathlib.Path(__file__).resolve().parent
-NAMES = {"remora": "Remora", "juicefs": "JuiceFS", "dragonfly": "Dragonfly", "zstd": "zstd --patch-from"}
+NAMES = {"remora": "Remora", "juicefs": "JuiceFS", "dragonfly": "Dragonfly", "in-place": "Remora", "rclone": "rclone", "zstd": "zstd --patch-from"}
 NUMBER = r"(\d+\.?\d*)"
 Cell = tuple[str, str, float]  # The row, the column and the value. Values are seconds, unless the column's name ends with a unit in parentheses.
 
@@ -53,14 +53,28 @@ def find(pattern: str, output: str) -> list[tuple[str, ...]]:
     return found
 
 
+def load_model(runner: Runner, label: str, case: str, shard_mib: int) -> Iterator[Cell]:
+    output = runner.run("cold_start.sh", f"{case} --shard-size {runner.scaled(shard_mib)} --no-prediction")
+    for system, seconds, sent in find(rf"^([\w-]+) .* last {NUMBER} s .* the bucket sent {NUMBER}", output):
+        yield label, NAMES[system], float(seconds)
+        yield label, f"{NAMES[system]}: from the bucket (copies)", float(sent)
+
+
 def cold_start(runner: Runner) -> Iterator[Cell]:
     cases = {"1 node": "1 160 --modes in-turn", "8 nodes": "8 160 --modes in-turn", "8 nodes, unlimited bucket": "8 160 --modes in-turn --fast-bucket",
              "8 nodes, unlimited bucket, mapped": "8 160 --modes mapped --fast-bucket"}
     for label, case in cases.items():
-        output = runner.run("cold_start.sh", f"{case} --shard-size {runner.scaled(32)} --no-prediction")
-        for system, seconds, sent in find(rf"^(\w+) .* last {NUMBER} s .* the bucket sent {NUMBER}", output):
-            yield label, NAMES[system], float(seconds)
-            yield label, f"{NAMES[system]}: from the bucket (copies)", float(sent)
+        yield from load_model(runner, label, case, 32)
+
+
+def slow_disk(runner: Runner) -> Iterator[Cell]:
+    case = "1 800 --shards 4 --disk-rate 10 --modes in-turn --systems remora"
+    yield from load_model(runner, "512 MiB", case + " juicefs" * bool(shutil.which("juicefs")), 128)
+    yield from load_model(runner, "1 GiB, with 256 MiB of memory", f"{case} --memory 256", 256)
+
+
+def in_place(runner: Runner) -> Iterator[Cell]:
+    yield from load_model(runner, "8 nodes", "8 120 --modes in-turn --systems in-place" + " rclone" * bool(shutil.which("rclone")), 12)
 
 
 def fan_out(runner: Runner) -> Iterator[Cell]:
@@ -139,4 +153,4 @@ def local(runner: Runner) -> Iterator[Cell]:
 
 SECTIONS: dict[str, Callable[[Runner], Iterator[Cell]]] = {
     "cold-start": cold_start, "weights": weights, "shared": shared, "writing": writing, "juicefs": juicefs, "local": local, "s3": s3,
-    "fan-out": fan_out, "simulated": simulated}
+    "slow-disk": slow_disk, "in-place": in_place, "fan-out": fan_out, "simulated": simulated}

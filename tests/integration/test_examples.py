@@ -49,9 +49,8 @@ class Examples(unittest.TestCase):
             for command, expected in session:
                 self.assertEqual(without_ids(guides.run(node, command)), without_ids(expected))
 
-    def test_the_import_in_the_readme_is_the_tested_one_of_the_guide(self):
-        tested = guides.commands("guides/models.md", "A volume as the Hub cache")
-        self.assertEqual(guides.commands("../README.md", "A model from the Hub")[-len(tested):], tested)
+    def test_the_mounts_in_the_readme_are_those_of_the_guide(self):
+        self.assertEqual(guides.commands("../README.md", "Mount your model"), guides.commands("guides/in-place.md", "The first mount")[:3])
 
     def test_weights(self):
         model = self.place("model")

@@ -221,6 +221,27 @@ static void a_tenant_tags_only_listed_objects(void **state)
     assert_int_equal(propose(f, (struct proposal){TENANT, .path = path, FIRST}), 0);
 }
 
+/* The id does not cover the revision, so readers of the tag would store another commit's file under it. */
+static void a_tenant_tags_only_listed_revisions(void **state)
+{
+    struct fixture *f = *state;
+    const struct replica_origin_object other = {"a", "1", "bad", LARGE};
+    char path[REPLICA_PATH_MAX];
+    snprintf(path, sizeof path, "%s/a", replica_tag_tree_path(&CREDENTIAL).text);
+    assert_int_equal(propose(f, (struct proposal){TENANT, .path = path, other}), REPLICA_E_UNAVAILABLE);
+    assert_int_equal(propose(f, (struct proposal){.path = "a", other, true}), 0);
+    assert_int_equal(propose(f, (struct proposal){TENANT, .path = path, FIRST}), 0);
+    assert_int_equal(propose(f, (struct proposal){TENANT, .path = path, other}), 0);
+}
+
+/* The marker's revision applies to all files. */
+static void a_scoped_voter_without_a_seat_cannot_list(void **state)
+{
+    struct fixture *f = *state;
+    node_at(f->world, TENANT)->principal.role = GOSSIP_ROLE_VOTER;
+    assert_int_equal(propose(f, (struct proposal){TENANT, .path = "a", FIRST, true}), REPLICA_E_UNAVAILABLE);
+}
+
 static void an_older_release_is_denied(void **state)
 {
     struct fixture *f = *state;
@@ -463,6 +484,8 @@ int main(void)
         TEST(an_ordinary_volume_refuses_origin_ids),
         TEST(only_voters_list_and_no_program_writes),
         TEST(a_tenant_tags_only_listed_objects),
+        TEST(a_tenant_tags_only_listed_revisions),
+        TEST(a_scoped_voter_without_a_seat_cannot_list),
         TEST(an_older_release_is_denied),
         TEST(an_interrupted_refresh_is_never_shown),
         TEST(a_reader_waits_for_the_first_complete_listing),

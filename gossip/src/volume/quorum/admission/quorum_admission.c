@@ -1,7 +1,7 @@
 #include "volume/quorum/admission/quorum_admission.h"
 
 #include "replica/mutant.h"
-#include "replica/origin.h"
+#include "replica/origin_revision.h"
 #include "volume/quorum/admission/quorum_possession.h"
 
 #include <assert.h>
@@ -244,6 +244,21 @@ static int load_op_list(const struct gossip_quorum *quorum, struct admission *ad
     return 0;
 }
 
+/* Returns 1 if the op would choose what nodes download from an origin, which only a voter's listing may do. The op then waits,
+ * because this voter may not know of that listing or of the writer's seat yet. The prepare refuses the markers of caches. */
+static int chooses_download(const struct gossip_quorum *quorum, const struct admission *admission,
+                            const struct replica_op *op)
+{
+    const struct replica_id *id = &admission->proposal.volume;
+    if (replica_origin_is_marker(op->path))
+        return admission->writer.role == GOSSIP_ROLE_VOTER &&
+               quorum_admission_applies(quorum, id, &admission->writer);
+    if (!replica_origin_is_entry(&op->entry) || REPLICA_MUTANT(ORIGIN_TAG_OF_UNLISTED))
+        return 0;
+    const struct replica_volume *volume = attached_volume_replica(quorum->table, id);
+    return volume == NULL ? 1 : replica_origin_revision_is_new(replica_volume_map(volume), &op->entry);
+}
+
 /* No reader of the list gets past a malformed op, and the prepare refuses it. */
 static int examine_ops(const struct gossip_quorum *quorum, struct admission *admission,
                        struct gossip_update *update)
@@ -253,6 +268,7 @@ static int examine_ops(const struct gossip_quorum *quorum, struct admission *adm
     int rv = 0;
     while (rv == 0 && ops->offset < ops->size && admission->open_n < QUORUM_CHALLENGES_MAX &&
            admission->open_bytes < WINDOW_BYTES) {
+        const struct replica_pack_reader before = *ops;
         struct replica_op op;
         if (update->reads++ >= GOSSIP_STEP_READS_MAX) {
             update->again = true;
@@ -260,13 +276,15 @@ static int examine_ops(const struct gossip_quorum *quorum, struct admission *adm
         }
         if (replica_op_read(ops, &op) != 0)
             ops->offset = ops->size;
+        else if ((rv = chooses_download(quorum, admission, &op)) != 0)
+            *ops = before;
         else if (op.entry.kind == REPLICA_KIND_FILE && op.entry.blob.kind == REPLICA_BLOB_CONTENT)
             rv = examine_content(quorum, admission, &op.entry.blob.content, update);
     }
     send_challenges(quorum, admission, first, update);
     if (rv == 0 && ops->offset == ops->size && admission->open_n == 0)
         admission->phase = ADMISSION_PASSED;
-    return rv;
+    return rv < 0 ? rv : 0;
 }
 
 static int advance_admission(const struct gossip_quorum *quorum, struct admission *admission,

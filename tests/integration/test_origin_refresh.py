@@ -149,6 +149,13 @@ class Listing(PagesTest):
         self.assertEqual(self.pages.listings, 1)
         self.assertGreater(self.refresh()["listed_ms"], readers[0].result()["listed_ms"])
 
+    def test_a_timeout_ends_the_wait_but_not_the_listing(self):
+        self.create(["a"])
+        proceed = self.hold()
+        self.assertIn(b"in time", self.cluster[1].cli("refresh", self.volume, "--timeout", "1", check=3).stderr)
+        proceed.set()
+        remora.wait_for("the listing", lambda: self.node.cli("ls", self.volume, check=None).stdout == b"a\n")
+
     def test_the_timer_lists_unasked(self):
         self.create(["a"], "--refresh", "1s")
         self.addCleanup(self.cluster[1].cli, "volume", "delete", self.volume, "-y")

@@ -8,7 +8,7 @@
 
 struct refreshing {
     struct gossip_refresh_call ask;
-    uint64_t told_keys;
+    uint64_t told_keys, progress_ms;
 };
 
 static void free_refreshing(void *state)
@@ -50,6 +50,23 @@ static void fail_unlisted(struct api_call *call, const struct gossip_refresh_cal
                       "no voter of %s has answered in time; `remora cluster status` shows the voters", url);
 }
 
+/* Without an explicit timeout, the call waits for the voter's result, which names the cause. */
+static int report_progress(struct api_call *call, struct refreshing *state)
+{
+    if (state->told_keys != state->ask.keys) {
+        state->told_keys = state->ask.keys;
+        state->progress_ms = node_now_ms();
+        api_call_progress_now(call, state->ask.keys, 0);
+    }
+    api_call_step(call);
+    if (call->timeout_ms == 0 || node_now_ms() <= state->progress_ms + call->timeout_ms)
+        return 0;
+    return api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                         "the listing of volume %s has made no progress in time, and may still finish; see "
+                         "the voters' logs, or raise the timeout",
+                         call->volume_name);
+}
+
 void api_origin_refresh(struct api_call *call)
 {
     struct refreshing *state = api_call_state(call, sizeof *state, free_refreshing);
@@ -67,11 +84,10 @@ void api_origin_refresh(struct api_call *call)
         }
         gossip_refresh_ask(&call->api->refresh, &state->ask, &call->volume_id,
                            if_missing ? GOSSIP_REFRESH_ANY : GOSSIP_REFRESH_NEW, call->timeout_ms);
+        state->progress_ms = node_now_ms();
         while (gossip_rpc_is_running(&state->ask.rpc)) {
-            if (state->told_keys != state->ask.keys)
-                api_call_progress_now(call, state->ask.keys, 0);
-            state->told_keys = state->ask.keys;
-            api_call_step(call);
+            if (report_progress(call, state) != 0)
+                return;
             API_AWAIT(call, api_task_sleep(call, API_ORIGIN_POLL_MS));
         }
         if (state->ask.result.code == 0)

@@ -36,7 +36,9 @@ static int call_refresh(struct cli *cli, const char *volume, bool if_missing, st
         return code;
     remora_on_progress(cli->remora, show_keys, cli);
     code = cli_call_method(cli, "volume.refresh",
-                           FIELDS(field_text("name", volume), field_bool("if_missing", if_missing)), answer);
+                           FIELDS(field_text("name", volume), field_bool("if_missing", if_missing),
+                                  field_uint("timeout_ms", cli_number(cli, "timeout", 0))),
+                           answer);
     cli_connect_prepare(cli);
     cli_progress_hide(&cli->progress);
     warn_of_gaps(volume, *answer);

@@ -167,6 +167,13 @@ class OneNode(Case):
         self.bucket.fault = None
         self.check(self.voter, files)
 
+    def test_a_server_that_refuses_a_correct_etag(self):
+        files = self.create(same=noise(2 * MIB), changed=b"old")
+        self.put({"changed": b"new"})
+        self.bucket.fault = lambda request, response: refusal(412, "PreconditionFailed") if "If-Match" in request.headers else response
+        self.check(self.voter, {"same": files["same"]})
+        self.fails(self.voter, "changed", "CHANGED", "changed")
+
     def test_a_resumed_download_checks_the_version_again(self):
         self.create(a=noise(1000))
 
@@ -195,6 +202,15 @@ class OneNode(Case):
         self.voter.cli("volume", "create", self.volume)
         subprocess.run(["cp", "-r", f"{source}/.", target := self.mount(self.voter)], check=True)
         self.voter.cli("commit", target)
+        self.check(self.voter, files)
+
+    def test_warming_continues_after_archived_and_changed_objects(self):
+        self.put({f"{kind}{i}": b"old" for kind in ("archived", "changed") for i in range(20)})
+        files = self.create(**{f"f{i}": noise(10) for i in range(400)})
+        self.put({f"changed{i}": b"new" for i in range(20)})
+        self.bucket.fault = lambda request, response: refusal(403, "InvalidObjectState") if "archived" in request.target else response
+        self.assertRegex(self.voter.cli("warm", "--wait", self.volume, check=1).stderr, b"is archived|was changed")
+        self.bucket.fault = lambda *_: refusal(404, "NoSuchKey")
         self.check(self.voter, files)
 
     def test_small_files_are_prefetched(self):

@@ -47,6 +47,10 @@ static void response_ended(struct node_bucket_task *task)
         (task->origin->verdict == NODE_BUCKET_UNPROVEN || request->error.cause == S3_E_PROTOCOL)) {
         request->accepts_gzip = true;
         node_bucket_task_send(task, response_ended);
+    } else if (request->if_match != NULL && request->error.cause == S3_E_CHANGED) {
+        /* SeaweedFS 3.97 refuses a correct ETag, and a transcoded object's weak one never matches. judge_headers decides. */
+        request->if_match = NULL;
+        node_bucket_task_send(task, response_ended);
     } else {
         node_bucket_origin_end(task, &request->error);
     }

@@ -32,6 +32,8 @@
 /* Without progress, unless the call says otherwise: holders that cannot be reached are waited for so long. */
 #define PATIENCE_MS 30000
 #define MIB         ((uint64_t)1 << 20)
+/* Objects that an origin may refuse before a call gives up. With expired credentials, each file would cost a request. */
+#define REFUSALS_MAX 256
 
 struct warming {
     struct api_call *call;
@@ -57,6 +59,7 @@ struct warming {
     uint64_t report_at_ms;
     uint64_t absent; /* contents that nobody has, and the first of them */
     struct replica_content_id first_absent;
+    int first_code;
     struct replica_buffer first_reason; /* empty unless a bucket has failed */
     struct replica_content_id last;     /* filled: a sync that covers it covers all */
 };
@@ -147,7 +150,7 @@ static void finish_warming(struct api_call *call, int code)
             name, (unsigned long long)warming->absent - 1,
             replica_plural(warming->absent - 1, "file", "files"));
     } else if (warming->absent > 0) {
-        fail_for(warming, &warming->first_absent, REPLICA_E_ABSENT, warming->first_reason.data,
+        fail_for(warming, &warming->first_absent, warming->first_code, warming->first_reason.data,
                  warming->first_reason.size);
     } else {
         succeed(warming);
@@ -195,9 +198,12 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
     const int code = result->code;
     if (!api_call_goes_on(warming->call))
         return;
-    if (code == REPLICA_E_ABSENT) { /* the others are worth having */
+    const bool is_refused = code == REPLICA_E_CHANGED || code == REPLICA_E_ORIGIN;
+    if (code == REPLICA_E_ABSENT ||
+        (is_refused && warming->absent < REFUSALS_MAX)) { /* the others are worth having */
         if (warming->absent++ == 0) {
             warming->first_absent = result->content;
+            warming->first_code = code;
             (void)replica_buffer_append(&warming->first_reason, result->reason, result->reason_n);
         }
     } else if (is_put_off(warming, &result->content, code)) {

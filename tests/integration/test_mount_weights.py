@@ -215,6 +215,8 @@ class Preload(Case):
         self.mount("--preload", settings=("--cache-size", "64M"))
         files = [self.open(name) for name in SHARDS]
         self.assertFalse(any(map(self.is_local, SHARDS)))
+        remora.wait_for("the warning", lambda: "preload_skipped" in self.cache.tail())
+        self.assertRegex(self.cache.tail(), f"preload_skipped .*{SHARDS[0]}.*--cache-size")
         self.assertTrue([file.read() for file in files] == [self.data[name] for name in SHARDS])
 
     def test_a_signal_ends_the_wait(self):

@@ -1,10 +1,13 @@
 #include "fs/files/file_preload.h"
 
+#include "fs/files/file_name.h"
 #include "fs/files/file_source.h"
 #include "fs/files/files_internal.h"
 #include "fs/files/prefetch.h"
 #include "gossip/siblings.h"
+#include "platform/process/log.h"
 #include "replica/contents_buffer.h"
+#include "replica/error.h"
 
 #include <stdlib.h>
 
@@ -14,6 +17,11 @@
  * shards in a brief time. */
 #define FAST_DISK_RATE 1000000000 /* bytes per second */
 #define BRIEF_S        3
+#define LOG_AGAIN_MS   60000
+
+static const char TOO_LARGE[] = "the file and its other shards do not fit into the cache; raise --cache-size";
+static const char NO_SPACE[] = "the cache has no space for the file; close or unpin other files";
+static const char SLOW_DISK[] = "the disk is slower than the network; run `remora warm` in advance";
 
 struct shard {
     struct replica_link link;
@@ -94,9 +102,40 @@ void file_preload_close(struct node_files *files)
 
 /* The file itself */
 
+/* Each rank opens each shard, so most fallbacks are not logged. */
+static void log_fallback(struct node_file *file, const char *cause)
+{
+    const struct gossip_peer *peer = node_get_peer(file->files->node);
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(peer), &file->origin.volume);
+    struct replica_content_id content;
+    char path[NODE_FILE_NAME_TEXT];
+    if (node_now_ms() < file->files->preload_quiet_until_ms || volume == NULL ||
+        !files_content(file, &content) || node_file_source_is_whole(file))
+        return;
+    file->files->preload_quiet_until_ms = node_now_ms() + LOG_AGAIN_MS;
+    node_file_name_of_content(peer, &file->origin.volume, &content, path);
+    node_log(NODE_LOG_WARNING, "preload_skipped", "volume=%s path=\"%s\" text=\"%s\"", volume->name, path,
+             cause);
+}
+
+static bool falls_back(const struct node_file_preloading *preloading, bool lacks_space)
+{
+    const struct node_files *files = preloading->file->files;
+    const char *cause = preloading->model_bytes > prefetch_capacity(files->node) ? TOO_LARGE
+                        : is_disk_slow(files, preloading->model_bytes)           ? SLOW_DISK
+                        : lacks_space                                            ? NO_SPACE
+                                                                                 : NULL;
+    if (cause != NULL)
+        log_fallback(preloading->file, cause);
+    return cause != NULL;
+}
+
 static void on_fetched(struct node_file_fetching *fetching, int code)
 {
     struct node_file_preloading *preloading = fetching->context;
+    if (code == REPLICA_E_NOSPACE)
+        log_fallback(preloading->file, NO_SPACE);
     for (size_t i = 0; code == 0 && i < preloading->next_n; i++)
         prefetch_shard(preloading->file, &preloading->next[i], preloading->model_bytes);
     preloading->done(preloading->context);
@@ -105,7 +144,7 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
 static bool gives_up(struct node_file_fetching *fetching)
 {
     struct node_file_preloading *preloading = fetching->context;
-    return is_disk_slow(fetching->file->files, preloading->model_bytes) || file_fetch_lacks_space(fetching) ||
+    return falls_back(preloading, file_fetch_lacks_space(fetching)) ||
            preloading->is_abandoned(preloading->context);
 }
 
@@ -124,8 +163,7 @@ static void begin_preload(void *context)
                                                        .is_abandoned = gives_up,
                                                        .context = preloading};
     preloading->model_bytes = files_content(file, &content) ? find_shards(preloading, &content) : UINT64_MAX;
-    if (preloading->model_bytes > prefetch_capacity(file->files->node) ||
-        is_disk_slow(file->files, preloading->model_bytes))
+    if (falls_back(preloading, false))
         preloading->done(preloading->context);
     else if (!preloading->needs_descriptor && node_file_source_is_local(file))
         on_fetched(&preloading->fetching, 0);

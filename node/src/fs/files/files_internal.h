@@ -61,6 +61,7 @@ struct node_files {
     unsigned backlog_threads_n;
     struct replica_list begins;
     struct replica_list fetches;
+    uint64_t preload_quiet_until_ms;
     struct replica_list shards; /* that are being fetched ahead of a preload */
     struct prefetch *prefetch; /* NULL: it is switched off */
     struct node_timer *timer;  /* of the fetches */

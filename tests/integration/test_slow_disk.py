@@ -16,7 +16,7 @@ DATA = random.Random(1).randbytes(4 * BUFFER)
 
 @unittest.skipUnless(FUSE, "needs FUSE")
 class SlowCache(unittest.TestCase):
-    def setUp(self):
+    def begin(self, buffer=BUFFER):
         directory = self.enterContext(remora.scratch())
         self.disk = self.enterContext(SlowDisk(directory, "disk", 2048, float("inf")))
         cluster = self.enterContext(remora.Cluster(1))
@@ -24,7 +24,7 @@ class SlowCache(unittest.TestCase):
         self.voter.cli("volume", "create", "v")
         pathlib.Path(directory, "source").write_bytes(DATA)
         self.voter.cli("put", "v", f"{directory}/source", "/f")
-        self.cache = cluster.add("cache", "--cache-size", str(8 * BUFFER), "--metrics", f"127.0.0.1:{self.port}")
+        self.cache = cluster.add("cache", "--cache-size", str(8 * buffer), "--metrics", f"127.0.0.1:{self.port}")
         self.cache.data = f"{self.disk.path}/data"
         self.cache.start().wait_cluster()
         self.file = pathlib.Path(cluster.directory, "top", "f")
@@ -37,6 +37,7 @@ class SlowCache(unittest.TestCase):
             return int(re.search(rf"^remora_write_behind_{name} (\d+)", page.read().decode(), re.MULTILINE)[1])
 
     def test_a_reader_passes_the_disk_and_a_warm_fills_it(self):
+        self.begin()
         with remora.Largest(lambda: self.metric("bytes"), 0.1) as buffered:
             self.assertTrue(self.file.read_bytes() == DATA)
         self.assertLessEqual(buffered.value, BUFFER)
@@ -47,12 +48,26 @@ class SlowCache(unittest.TestCase):
 
     @remora.full("it takes as long as the first case")
     def test_a_preload_does_not_wait_for_the_disk(self):
+        self.begin()
         self.disk.set_rate(float("inf"))
         self.cache.cli("umount", str(self.file.parent))
         self.cache.cli("mount", "v", str(self.file.parent), "--read-only", "--preload")
         self.disk.set_rate(1)
         self.assertTrue(self.file.read_bytes() == DATA)
         self.assertGreater(self.metric("dropped_bytes_total"), 0)
+
+    @remora.full("it outlasts a timeout")
+    def test_an_open_does_not_time_out_behind_another_buffered_file(self):
+        self.begin(4 * len(DATA))
+        self.disk.set_rate(4 / remora.SLOW)
+        self.voter.cli("put", "v", "-", "/g", input=DATA[1:][:2 * MIB])
+        with self.cache.api() as api:
+            view = api.view("v")
+            api.reload(view)
+            self.file.read_bytes()
+            api.send("fs.open", view=view, path="/f")
+            remora.wait_for("the buffer drains", lambda: self.metric("written_bytes_total") > 0)
+            self.assertEqual(api.call("fs.open", view=view, path="/g", timeout_ms=10000 * remora.SLOW)["size"], 2 * MIB)
 
 
 if __name__ == "__main__":

@@ -19,6 +19,7 @@
 #include "gossip/answer.h"
 #include "gossip/swarm_report.h"
 #include "platform/process/log.h"
+#include "replica/contents_buffer.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/list.h"
@@ -229,11 +230,14 @@ static void wait(struct node_file_fetch *fetch, enum fetch_state state, uint32_t
 
 /* Progress */
 
+/* A whole fetch also waits for its turn in the write-behind buffer. */
 static uint64_t received_bytes(const struct node_file_fetch *fetch)
 {
     struct gossip_swarm_status status;
     gossip_swarm_status(gossip_peer_swarm(node_get_peer(fetch->file->files->node)), &status);
-    return status.received_bytes;
+    if (fetch->fetching->n != UINT64_MAX)
+        return status.received_bytes;
+    return status.received_bytes + replica_contents_buffer_status(fetch->file->files->contents).written;
 }
 
 static uint32_t patience_ms(const struct node_file_fetch *fetch)

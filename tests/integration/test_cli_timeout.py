@@ -57,6 +57,7 @@ COMMANDS = {
     "cp": ("v a copied", 3, 0),
     "checkout": ("v@t {dir}/out", 3, 0),
     "import": ("v https://127.0.0.1:1/file", 3, None),
+    "refresh": ("v", 2, 2),  # It has no origin. test_origin_refresh.py has one that stalls.
     "export": ("v s3://bucket/prefix --dry-run", 3, None),
     "warm": ("v a --wait", 3, 0),
     "pin": ("v a --wait", 3, 0),

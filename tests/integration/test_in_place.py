@@ -101,6 +101,13 @@ class OneNode(unittest.TestCase):
         self.refused("remora refresh", "ls", "s3://bucket/huge", code=3)
         self.assertRegex(resolve(self.node, "s3://bucket/huge/part", create=True)[0], "^s3-part-")
 
+    def test_a_creator_gets_a_volume_without_patterns(self):
+        url = "s3://bucket/filtered"
+        self.cluster.create("filtered", "--include", "x")
+        self.assertEqual(resolve(self.node, url), ("filtered", ""))
+        self.assertRegex(resolve(self.node, f"{url}/part", create=True)[0], "^s3-part-")
+        self.assertRegex(resolve(self.node, url, create=True)[0], "^s3-filtered-")
+
     def test_revisions_and_types_are_different_origins(self):
         for i, (name, branch) in enumerate([("o", "main"), ("o/n", "main"), ("o/n", "refs/pr/1"), ("datasets/o/n", "main")]):
             self.cluster.hub.publish(name, {"d/f": b"%d" % i}, branch)

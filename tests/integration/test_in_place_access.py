@@ -128,6 +128,8 @@ class Pods(unittest.TestCase):
             self.assertRaisesRegex(Failure, "is unknown", machine.publish, volume="s3://bucket/open", **{key: cluster.endpoint})
         self.assertEqual((origins_of(machine.voter), cluster.proxy.requests, cluster.hub.requests), ([], [], []))
 
+        cluster.create("filtered", "--include", "x", url="s3://bucket/open")
+        self.assertRaisesRegex(Failure, "FAILED_PRECONDITION: volume filtered has only", machine.publish, volume="s3://bucket/open", secret=secret)
         attributes = {"volume": "s3://bucket/open", "subPath": "inner", "mode": MANY_WRITERS}
         targets = [machine.publish(**attributes), machine.publish(volume="s3://bucket/open/inner"), machine.publish(volume="hf://owner/secret")]
         self.assertRaisesRegex(Failure, "PERMISSION_DENIED", machine.publish, **attributes, secret=secret)

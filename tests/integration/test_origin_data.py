@@ -12,6 +12,7 @@ import urllib.parse
 
 import damage
 import http_servers
+import hub_server
 import remora
 from disks import REFUSED
 from origins import TOKEN, OriginCluster
@@ -218,6 +219,29 @@ class OneNode(Case):
         self.check(self.voter, dict(list(files.items())[::2]))
         remora.wait_for("the others are downloaded once", lambda: self.copies(files) == 1)
 
+    def test_prefetching_continues_after_archived_and_changed_objects(self):
+        files = self.create(**{f"d/{i}": noise(5000) for i in range(300)})
+        faults = {"17": refusal(403, "InvalidObjectState"), "57": refusal(404, "NoSuchKey"), "77": refusal(404, "NoSuchKey")}
+        self.bucket.fault = lambda request, response: faults.get(request.target[-2:], response)
+        self.check(self.voter, dict(list(files.items())[::2]))
+        remora.wait_for("the others are requested", lambda: self.copies(files) >= 1)
+
+    @remora.full("it waits for retries")
+    def test_a_dead_url_of_the_cdn_is_replaced(self):
+        hub, files = self.cluster.hub, {"dead.bin": noise(10 * MIB)}
+        hub.publish(f"owner/{self.volume}", files)
+        self.cluster.create(self.volume, url=f"hf://owner/{self.volume}")
+        self.check(self.voter, files)
+        self.addCleanup(setattr, hub.cdn, "route", hub.serve_cdn)
+        for failure in hub_server.Refusal(502, None, "Bad gateway"), ConnectionResetError():
+            def route(handler, request, dead=tuple(hub.signed), failure=failure):
+                if request.target.endswith(dead):
+                    raise failure
+                hub.serve_cdn(handler, request)
+
+            hub.cdn.route, sent = route, hub.sent["dead.bin"]
+            remora.wait_for("it is downloaded again", lambda sent=sent: (self.voter.cli("evict", self.volume), self.check(self.voter, files)) and hub.sent["dead.bin"] > sent)
+
     def test_the_hub_is_read_at_the_listed_commit(self):
         hub, name = self.cluster.hub, f"owner/{self.volume}"
         files = {"a b/config.json": b"{}", "model.bin": noise(10 * MIB)}
@@ -272,7 +296,20 @@ class Fleet(Case):
             self.addCleanup(node.stop)
             node.start().wait_cluster()
             self.check(node, files)
+            url = f"s3://bucket/{self.volume}"
+            for words in ("ls", url), ("volume", "create", self.volume, "--origin", url, "--if-missing"):
+                self.assertIn(f"at {self.bucket.url}, but this node uses {other.url}", node.cli(*words, check=2).stderr.decode())
+            node.stop()
+            node.environment["AWS_PROFILE"] = "missing"  # The node now has no usable endpoint.
+            node.start().wait_cluster()
+            self.assertEqual(node.cli("ls", url).stdout, b"large\nsmall\n")
             self.assertEqual(other.requests, [])
+
+    def test_a_cache_without_credentials_points_to_the_voters_clock(self):
+        files = self.create()
+        self.bucket.fault = lambda *_: refusal(403, "RequestTimeTooSkewed")
+        for name in files:
+            self.fails(self.keyless, name, "UNAVAILABLE", "clock")
 
     def test_failures_name_their_cause_also_through_the_relay(self):
         files = self.create()

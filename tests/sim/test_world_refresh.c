@@ -40,8 +40,10 @@ static void end_run(struct shell *shell, int code)
     struct gossip_refresh_run *run = shell->run;
     assert_non_null(run);
     shell->run = NULL;
-    run->result = (struct gossip_refresh_result){
-        .code = code, .commits = code == 0, .listing = {.is_complete = true, .time_ms = runs_n}};
+    run->result = (struct gossip_refresh_result){.code = code,
+                                                 .keys = run->result.keys,
+                                                 .commits = code == 0,
+                                                 .listing = {.is_complete = true, .time_ms = runs_n}};
     gossip_refresh_end(&shell->refresh, run);
     world_run_for(three.world, MOMENT_MS);
 }
@@ -194,6 +196,37 @@ static void each_voter_is_tried_unless_the_origin_is_too_large(void **state)
     expect_outcome(CACHE, REPLICA_E_TOOBIG, 5);
 }
 
+static void fail_after_ten_pages(int code)
+{
+    assert_non_null(voters[0]->run);
+    voters[0]->run->result.keys = 10000;
+    end_run(voters[0], code);
+}
+
+static void a_costly_failure_of_the_first_listing_is_repeated_for_a_while(void **state)
+{
+    (void)state;
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    fail_after_ten_pages(REPLICA_E_TOOBIG);
+    tick_for(9);
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    expect_outcome(CACHE, REPLICA_E_TOOBIG, 1);
+    tick_for(1);
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    fail_after_ten_pages(REPLICA_E_TOOBIG);
+
+    /* An explicit refresh, new credentials, a conflict and an interrupted listing do not wait. */
+    ask(CACHE, GOSSIP_REFRESH_NEW);
+    fail_after_ten_pages(REPLICA_E_DENIED);
+    end_run(voters[1], REPLICA_E_TOOBIG);
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    fail_after_ten_pages(REPLICA_E_CONFLICT);
+    fail_after_ten_pages(REPLICA_E_TOOBIG);
+    commit_marker(false);
+    ask(CACHE, GOSSIP_REFRESH_ANY);
+    end_run(voters[0], 0);
+}
+
 static void a_dead_voter_is_replaced_until_none_is_left(void **state)
 {
     (void)state;
@@ -290,6 +323,8 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(lost_messages_cause_no_further_run, set_up, tear_down),
         cmocka_unit_test_setup_teardown(each_voter_is_tried_unless_the_origin_is_too_large, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_costly_failure_of_the_first_listing_is_repeated_for_a_while, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(a_dead_voter_is_replaced_until_none_is_left, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_reader_gets_only_the_existing_listing, set_up, tear_down),

@@ -17,11 +17,12 @@ enum gossip_origin_kind gossip_origin_kind_of(const char *url);
  * anonymous origin has no profile. */
 bool gossip_origin_is_valid(const struct gossip_origin *origin);
 
+typedef bool gossip_origin_filter_fn(const void *context, const struct gossip_volume *volume);
 /* The live volume whose origin is the longest prefix of url, in whole components. Among equals, a volume without patterns comes
- * first, and then the oldest. It is borrowed until the next step; NULL: there is none. *ret_path is the rest of url, without
- * its leading slash. */
+ * first, and then the oldest. It is borrowed until the next step; NULL: there is none. Only the volumes that pass
+ * the filter count. */
 const struct gossip_volume *gossip_origin_resolve(const struct gossip_control *control, const char *url,
-                                                  const char **ret_path);
+                                                  gossip_origin_filter_fn *filter, const void *context);
 
 /* Whether chunks of the volume's origin contents, which cannot be verified, are accepted from that node. */
 bool gossip_origin_trusts(const struct gossip_volume *volume, const struct gossip_principal *supplier);

@@ -5,6 +5,7 @@
 #include "replica/number.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #define REPEAT_MS     500
@@ -15,6 +16,8 @@
 #define RETRY_MS      5000 /* after the timer's first failure. It doubles up to the volume's interval … */
 #define DOUBLINGS_MAX 14   /* … or to about a day. */
 
+#define KEYS_PER_TICK 1000 /* A failure is repeated for about a second for each page that it has cost. */
+
 /* A volume on one of its voters. Runs are numbered from the seed on, so the tickets of other voters and lives are invalid. */
 struct refreshed {
     struct gossip_refresh_run run; /* first */
@@ -22,6 +25,7 @@ struct refreshed {
     bool is_running;
     uint64_t ended_n;
     struct gossip_refresh_result last;
+    uint64_t failure_ticks;         /* for which `last` still answers requests for a first listing */
     struct gossip_rpc_call waiters; /* It is started when a run ends. */
 
     struct gossip_refresh_call timer;
@@ -266,6 +270,9 @@ void gossip_refresh_end(struct gossip_refresh *refresh, struct gossip_refresh_ru
     refresh->running_n--;
     volume->ended_n++;
     volume->last = run->result;
+    const int code = run->result.code;
+    const bool may_retry = code == 0 || code == REPLICA_E_CONFLICT || code == REPLICA_E_DENIED;
+    volume->failure_ticks = may_retry ? 0 : run->result.keys / KEYS_PER_TICK;
     run->result = (struct gossip_refresh_result){0};
     (void)gossip_rpc_start(gossip_peer_rpc(refresh->peer), &volume->waiters);
 }
@@ -284,6 +291,13 @@ static void serve_ticket(struct gossip_refresh *refresh, struct refreshed *volum
     if (number < volume->ended_n && (last->code != 0 || last->commits > 0 ||
                                      gossip_refresh_suffices(&last->listing, question->since_ms))) {
         report->result = *last;
+        return;
+    }
+    const bool is_first = question->since_ms == GOSSIP_REFRESH_ANY && report->result.listing.stamp.hlc == 0;
+    if (is_first && volume->failure_ticks > 0 && !volume->is_running) {
+        report->result = *last;
+        snprintf(report->result.text, sizeof report->result.text,
+                 "%.900s (from an earlier attempt; `remora refresh` tries again now)", last->text);
         return;
     }
     begin_run(refresh, volume, question->since_ms);
@@ -398,6 +412,7 @@ void gossip_refresh_tick(struct gossip_refresh *refresh, struct gossip_time time
 {
     const struct gossip_control *control = gossip_peer_control(refresh->peer);
     REPLICA_LIST_EACH (struct refreshed, volume, &refresh->volumes, link) {
+        volume->failure_ticks -= volume->failure_ticks > 0;
         if (volume->timer.rpc.n > 0 && !gossip_rpc_is_running(&volume->timer.rpc)) {
             gossip_rpc_close(&volume->timer.rpc);
             volume->timer_ended_ms = time.now_ms;

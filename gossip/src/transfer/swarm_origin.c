@@ -95,6 +95,9 @@ static const char *describe_cause(int code)
         return "the voters' credentials lack the permission or have expired; their logs have details";
     case REPLICA_E_UNAVAILABLE:
         return "the origin is unreachable for the voters, or throttles them; their logs have details";
+    case REPLICA_E_IO:
+        return "the voters cannot download it, perhaps because of their clock, region or certificates; their "
+               "logs have details";
     default:
         return NULL;
     }
@@ -114,7 +117,7 @@ void swarm_origin_explain(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     char reason[BUCKET_REASON_MAX];
     fetch->origin->is_confirmed = is_voter || code != 0;
     if (entry == NULL || code == 0 || own == REPLICA_E_CHANGED || own == REPLICA_E_ORIGIN ||
-        (code == own && is_voter))
+        (is_voter && (code == own || code == REPLICA_E_IO)))
         return;
     snprintf(reason, sizeof reason, "cannot read %s/%.512s: %s", entry->origin.url, fetch->origin->object.key,
              describe_cause(code));
@@ -127,6 +130,7 @@ void swarm_origin_on_refused(struct gossip_swarm *swarm, const struct swarm_hold
     if (fetch->origin == NULL || fetch->import == NULL || !swarm_origin_is_cause(code) ||
         !gossip_control_has_seat(swarm->control, swarm_import_volume(swarm, fetch), &holder->peer->store))
         return;
-    fetch->origin->relay_code = code;
+    if (code != REPLICA_E_IO || fetch->origin->relay_code == 0) /* Any other cause says more. */
+        fetch->origin->relay_code = code;
     swarm_origin_explain(swarm, fetch);
 }

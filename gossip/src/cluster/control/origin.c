@@ -36,7 +36,7 @@ bool gossip_origin_is_valid(const struct gossip_origin *origin)
 }
 
 const struct gossip_volume *gossip_origin_resolve(const struct gossip_control *control, const char *url,
-                                                  const char **ret_path)
+                                                  gossip_origin_filter_fn *filter, const void *context)
 {
     const struct gossip_volume *best = NULL;
     size_t best_rank = 0;
@@ -44,13 +44,12 @@ const struct gossip_volume *gossip_origin_resolve(const struct gossip_control *c
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
         const size_t n = strlen(volume->origin.url), rank = 2 * n + (volume->origin.include[0] == '\0');
         if (n == 0 || volume->deleted || strncmp(url, volume->origin.url, n) != 0 ||
-            (url[n] != '\0' && url[n] != '/'))
+            (url[n] != '\0' && url[n] != '/') || !filter(context, volume))
             continue;
         if (best == NULL || rank > best_rank ||
             (rank == best_rank && volume->created_ms < best->created_ms)) {
             best = volume;
             best_rank = rank;
-            *ret_path = url + n + (url[n] == '/');
         }
     }
     return best;

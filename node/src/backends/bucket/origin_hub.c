@@ -29,13 +29,25 @@ static bool is_head(const struct http_request *http)
     return !http->is_ranged;
 }
 
+static bool is_refused(const struct http_request *http)
+{
+    const unsigned status = http->response.status;
+    return http->failure == HTTP_OK && status / 100 == 4 && !http_client_is_transient(status);
+}
+
+static bool is_host_down(const struct http_request *http)
+{
+    return http->failure == HTTP_NETWORK || http->failure == HTTP_TLS ||
+           (http->failure == HTTP_OK && http->response.status / 100 == 5);
+}
+
 static void review_shortcut(struct node_bucket_shortcut *shortcut, const struct node_bucket_origin_read *read)
 {
     const struct http_response *response = &read->http.response;
     if (read->has_shortcut && strcmp(http_format_text(&shortcut->url), read->http.url) == 0) {
         shortcut->has_worked |= http_response_is_success(response);
         if (read->has_lost_shortcut) {
-            shortcut->way += !shortcut->has_worked;
+            shortcut->way += !shortcut->has_worked && is_refused(&read->http);
             shortcut->has_worked = false;
             replica_buffer_clear(&shortcut->url);
         }
@@ -134,7 +146,7 @@ static void response_ended(struct http_request *http)
     const bool is_answered = http->failure == HTTP_OK && !http_client_is_transient(status);
     node_bucket_ledger_add_traffic(&task->orders->ledger, &task->order->volume,
                                    is_head(http) ? NODE_BUCKET_HEAD : NODE_BUCKET_GET, &http->traffic);
-    read->has_lost_shortcut = read->has_shortcut && is_answered && status / 100 == 4;
+    read->has_lost_shortcut = read->has_shortcut && (is_refused(http) || is_host_down(http));
     if (shortcut != NULL)
         review_shortcut(shortcut, read);
     if (read->has_lost_shortcut || (is_head(http) && is_answered))

@@ -11,7 +11,7 @@
 #include <stdio.h>
 
 #define KEYS_MAX     50000000 /* including those that are not selected: 50,000 requests, or about two hours */
-#define PATIENCE_MS  60000 /* with a request that fails or is throttled. Then the caller learns the cause. */
+#define RETRY_MS     60000    /* A failed or throttled request is retried for this long. */
 #define SKIPS_LOGGED 100
 #define KEY_SHOWN    200
 
@@ -55,7 +55,7 @@ static int add_key(struct session *session, const struct replica_origin_key *key
     if (rv == REPLICA_E_TOOBIG)
         s3_error_set(&session->pages.error, S3_E_OTHER,
                      "the origin has more than %d files and directories, or %zu MiB of names; use a longer "
-                     "prefix, or create a volume with --include",
+                     "prefix, or create a volume with --include and mount it by name",
                      REPLICA_ORIGIN_NAMES_MAX, REPLICA_ORIGIN_TEXT_BYTES_MAX >> 20);
     return rv;
 }
@@ -81,7 +81,7 @@ static void skip_unnamed(void *context, const char *key)
 static int list_prefix(struct session *session)
 {
     struct download_listing *pages = &session->pages;
-    session->client.s3.http.retry_ms = PATIENCE_MS;
+    session->client.s3.http.retry_ms = RETRY_MS;
     int rv = s3_client_new(session->downloader.loop, &session->client.s3, &pages->client, &pages->error);
     pages->skip = skip_unnamed;
     pages->bucket = &session->client.bucket;
@@ -134,7 +134,7 @@ static void *run_lister(void *context)
     struct node_origin_lister *lister = context;
     struct session session = {
         .lister = lister,
-        .downloader = {.patience_ms = PATIENCE_MS, .may_wait = is_wanted, .context = lister},
+        .downloader = {.patience_ms = RETRY_MS, .may_wait = is_wanted, .context = lister},
         .pages = {.downloader = &session.downloader, .context = &session}};
     lister->code = open_session(&session, &lister->origin);
     if (lister->code == 0)
@@ -166,9 +166,14 @@ void node_origin_lister_start(struct node_origin_lister *lister, const struct re
     }
 }
 
-void node_origin_lister_close(struct node_origin_lister *lister)
+void node_origin_lister_cancel(struct node_origin_lister *lister)
 {
     lister->is_cancelled = true;
+}
+
+void node_origin_lister_close(struct node_origin_lister *lister)
+{
+    node_origin_lister_cancel(lister);
     if (lister->has_thread)
         pthread_join(lister->thread, NULL);
     replica_origin_plan_close(&lister->plan);

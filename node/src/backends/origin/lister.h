@@ -27,6 +27,8 @@ struct node_origin_lister {
 /* The arguments are copied. A failure to start shows in `code`. */
 void node_origin_lister_start(struct node_origin_lister *lister, const struct replica_id *volume,
                               const struct gossip_origin *origin);
+/* Does not wait. A running listing ends with CANCELLED. */
+void node_origin_lister_cancel(struct node_origin_lister *lister);
 /* Cancels a running listing, which takes about a tenth of a second, and frees the plan. */
 void node_origin_lister_close(struct node_origin_lister *lister);
 

@@ -35,6 +35,7 @@
 /* A larger tree does not count as fitting, because measuring it would take too long. */
 #define MEASURED_FILES_MAX (1u << 24)
 #define PAGE_ENTRIES       128 /* that are visited in one turn of the loop */
+#define REFUSALS_MAX       64  /* by an origin in a row; then the other objects probably share the cause */
 
 /* Results of visits that interrupt the walk. */
 enum { WALK_PAUSES = 1, WALK_ENDS };
@@ -56,6 +57,7 @@ struct tree {
     bool has_wrapped;
     uint64_t files, bytes; /* of its small files, as far as they are measured */
     int64_t credit;
+    unsigned refusals;
     uint64_t miss_number, missed_ms; /* of its latest miss */
     uint64_t rests_until_ms;
     struct node_fetch_queue *queue;
@@ -206,11 +208,13 @@ static void walk_trees(void *context)
             walk_page(tree);
 }
 
-/* A content that no peer has is left to its reader. Any other error would repeat itself. */
+/* A content that no peer has, or that its origin refuses, is left to its reader. Any other error would repeat itself. */
 static void on_fetched(void *context, const struct node_fetch_result *result)
 {
     struct tree *tree = context;
-    if (result->code != 0 && result->code != REPLICA_E_ABSENT)
+    const bool is_refused = result->code == REPLICA_E_CHANGED || result->code == REPLICA_E_ORIGIN;
+    tree->refusals = is_refused ? tree->refusals + 1 : 0;
+    if (is_refused ? tree->refusals > REFUSALS_MAX : result->code != 0 && result->code != REPLICA_E_ABSENT)
         rest(tree);
     else if (tree->state == TREE_FETCHING && may_fetch(tree))
         wake(tree->trees);

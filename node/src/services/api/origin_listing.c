@@ -107,7 +107,8 @@ static void list_and_commit(struct api_call *call)
         while (!listing->lister.is_done) {
             API_AWAIT(call, api_task_sleep(call, API_ORIGIN_POLL_MS));
             listing->run->result.keys = listing->lister.keys;
-            listing->lister.is_cancelled = volume == NULL || volume->deleted;
+            if (volume == NULL || volume->deleted)
+                node_origin_lister_cancel(&listing->lister);
         }
         call->code = listing->lister.code == REPLICA_E_CANCELLED ? REPLICA_E_DELETED : listing->lister.code;
         if (call->code == 0)

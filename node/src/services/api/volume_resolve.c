@@ -20,7 +20,7 @@ struct resolving {
     struct gossip_peer_request request;
     struct s3_error error;
     struct replica_id view;
-    bool creates, needs_volume;
+    bool creates, may_create, needs_volume;
 };
 
 static int read_word(struct api_call *call, const char *key, struct origin_word *ret_word)
@@ -78,7 +78,21 @@ static int locate_origin(struct api_call *call)
     return node_origin_client_locate(&resolving->request.control.settings.origin, &resolving->error);
 }
 
-/* Its outcome is that of the control log. */
+/* After locate_origin. A node without an endpoint of its own accepts any, because it reads through the voters. */
+static int check_endpoint(struct api_call *call, const struct gossip_volume *volume)
+{
+    const struct resolving *resolving = call->state;
+    const char *own = resolving->request.control.settings.origin.endpoint,
+               *recorded = volume->origin.endpoint;
+    if (own[0] == '\0' || strcmp(own, recorded) == 0)
+        return 0;
+    return api_call_fail(call, REPLICA_E_REFUSED,
+                         "volume %s has this URL at %s, but this node uses %s; use the volume's name, or "
+                         "change the node's endpoint",
+                         volume->name, recorded[0] != '\0' ? recorded : "the default endpoint", own);
+}
+
+/* Unless it fails the call, it leaves the control log's reply in call->code and call->answer. */
 static void create_volume(struct api_call *call)
 {
     struct resolving *resolving = call->state;
@@ -139,7 +153,7 @@ static void reply_named(struct api_call *call, const struct resolving *resolving
                       "volume %s already has this origin, but another name, other credentials or fewer "
                       "safeguards; use that volume, or delete it first",
                       volume->name);
-    else
+    else if (volume == NULL || check_endpoint(call, volume) == 0)
         api_volume_reply(call, volume);
 }
 
@@ -174,15 +188,34 @@ static void generate_name(struct resolving *resolving)
     snprintf(resolving->name, sizeof resolving->name, "%.2s-%.*s-%.8s", url, n, last, digits);
 }
 
-/* Volumes that the caller may not read are skipped, as if they did not exist. */
-static const struct gossip_volume *find_readable(const struct api_call *call, struct origin_word word)
+/* A caller who can get a volume with all files never gets one with patterns. */
+static bool is_eligible(const void *context, const struct gossip_volume *volume)
 {
-    const struct gossip_volume *volume;
-    const char *path;
-    while ((volume = gossip_origin_resolve(gossip_peer_control(api_peer(call)), word.url, &path)) != NULL &&
-           !api_may(call, volume->name, NODE_RIGHT_READ))
-        word.url[strrchr(volume->origin.url, '/') - volume->origin.url] = '\0';
-    return volume;
+    const struct api_call *call = context;
+    const struct resolving *resolving = call->state;
+    return api_may(call, volume->name, NODE_RIGHT_READ) &&
+           !(resolving->may_create && volume->origin.include[0] != '\0');
+}
+
+static const struct gossip_volume *find_volume(const struct api_call *call)
+{
+    const struct resolving *resolving = call->state;
+    return gossip_origin_resolve(gossip_peer_control(api_peer(call)), resolving->word.url, is_eligible, call);
+}
+
+/* The volume's profile may select the endpoint. A node that lacks this profile has none. */
+static void locate_found(struct api_call *call)
+{
+    struct resolving *resolving = call->state;
+    struct gossip_origin *own = &resolving->request.control.settings.origin;
+    const struct gossip_volume *volume = find_volume(call);
+    API_TASK (call) {
+        if (volume == NULL)
+            return;
+        *own = volume->origin;
+        own->endpoint[0] = '\0';
+        API_AWAIT(call, api_job(call, locate_origin));
+    }
 }
 
 /* If the key looks like a file, the advice names its directory. */
@@ -200,11 +233,13 @@ static void fail_unresolved(struct api_call *call, int code, const struct origin
 
 static void reply_resolved(struct api_call *call, const struct resolving *resolving)
 {
-    const struct gossip_volume *volume = find_readable(call, resolving->word);
+    const struct gossip_volume *volume = find_volume(call);
     if (volume == NULL) {
         fail_unresolved(call, resolving->creates ? REPLICA_E_DENIED : REPLICA_E_NOTFOUND, &resolving->word);
         return;
     }
+    if (check_endpoint(call, volume) != 0)
+        return;
     const char *path = resolving->word.url + strlen(volume->origin.url);
     api_pack_cstr(&call->result, "path", path + (path[0] == '/'));
     api_pack_bool(&call->result, "created", strcmp(volume->name, resolving->name) == 0);
@@ -215,9 +250,7 @@ static void reply_resolved(struct api_call *call, const struct resolving *resolv
 static void check_shorter_prefix(struct api_call *call)
 {
     struct resolving *resolving = call->state;
-    const char *path;
-    const struct gossip_volume *volume =
-        gossip_origin_resolve(gossip_peer_control(api_peer(call)), resolving->word.url, &path);
+    const struct gossip_volume *volume = find_volume(call);
     API_TASK (call) {
         resolving->needs_volume = volume == NULL;
         if (volume == NULL || strlen(volume->origin.url) >= resolving->word.origin_n)
@@ -255,12 +288,12 @@ void api_volume_resolve(struct api_call *call)
             api_params_await_cluster(call) != 0)
             return;
         generate_name(resolving);
-        if (find_readable(call, resolving->word) == NULL)
+        resolving->may_create = resolving->creates && api_volume_origin_is_operator(call);
+        if (find_volume(call) == NULL)
             API_AWAIT(call, api_task_call(call, update_registry));
-        if (resolving->creates && api_volume_origin_is_operator(call))
+        if (resolving->may_create)
             API_AWAIT(call, api_task_call(call, check_shorter_prefix));
-        if (resolving->needs_volume)
-            API_AWAIT(call, api_task_call(call, create_volume));
+        API_AWAIT(call, api_task_call(call, resolving->needs_volume ? create_volume : locate_found));
         if (resolving->needs_volume && call->code != 0 && call->code != REPLICA_E_EXISTS)
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
         else

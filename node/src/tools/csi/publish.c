@@ -100,6 +100,11 @@ static enum csi_status resolve_url(struct csi_call *call, const Csi__PublishRequ
         return status;
     snprintf(attributes->word.volume, sizeof attributes->word.volume, "%s",
              cli_value_text(call->answer, "name"));
+    if (cli_value_count(cli_value_get(call->answer, "origin"), "include") > 0)
+        return csi_call_fail(call, CSI_FAILED_PRECONDITION,
+                             "volume %s has only the files that match its --include patterns; use its name "
+                             "instead of the URL, or create a volume without patterns",
+                             attributes->word.volume);
     strcpy(sub, attributes->sub);
     if (cli_path_join(cli_value_text(call->answer, "path"), sub, attributes->sub, sizeof sub) != 0)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the attribute subPath is too long");

@@ -80,14 +80,22 @@ static void a_name_never_stands_for_another_origin(void **state)
            REPLICA_E_REFUSED, "volume b");
 }
 
+static bool is_not_named(const void *name, const struct gossip_volume *volume)
+{
+    return name == NULL || strcmp(volume->name, name) != 0;
+}
+
 static void a_url_resolves_to_the_longest_prefix(void **state)
 {
     static const char *const INVALID[] = {"s3://",     "s3://b/",  "s3://b//p", "s3://b/../c",
                                           "s3://b/\r", "hf://a/b", "http://b"};
-    static const char *const CASES[][3] = {{"s3://b/p", "p", ""},
-                                           {"s3://b/p/", "p", ""},
-                                           {"s3://b/p/qq", "p", "qq"},
-                                           {"s3://b/p/q/r/s", "q", "r/s"},
+    /* the URL, its volume, and a volume that does not pass the filter */
+    static const char *const CASES[][3] = {{"s3://b/p", "p"},
+                                           {"s3://b/p/", "p"},
+                                           {"s3://b/p/qq", "p"},
+                                           {"s3://b/p/q/r/s", "q"},
+                                           {"s3://b/p/q", "p", "q"},
+                                           {"s3://b/p", "filtered", "p"},
                                            {"s3://b/pp"},
                                            {"s3://b"},
                                            {"p"}};
@@ -101,13 +109,11 @@ static void a_url_resolves_to_the_longest_prefix(void **state)
     expect(net, 0, creation("gone", "s3://b", ""), 0, "");
     assert_int_equal(control_net_ask(net, 0, GOSSIP_CONTROL_DELETE, "gone", NULL), 0);
     for (size_t i = 0; i < sizeof CASES / sizeof *CASES; i++) {
-        const char *path;
-        const struct gossip_volume *volume = gossip_origin_resolve(net->nodes[0].control, CASES[i][0], &path);
+        const struct gossip_volume *volume =
+            gossip_origin_resolve(net->nodes[0].control, CASES[i][0], is_not_named, CASES[i][2]);
         assert_int_equal(volume != NULL, CASES[i][1] != NULL);
-        if (volume != NULL) {
+        if (volume != NULL)
             assert_string_equal(volume->name, CASES[i][1]);
-            assert_string_equal(path, CASES[i][2]);
-        }
     }
 }
 

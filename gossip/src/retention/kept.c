@@ -59,8 +59,8 @@ int retention_kept_is_by_seat(const struct gossip_retention *retention, const st
     const struct attached_volume *attached = retention_kept_with_bucket(retention, volume);
     bool is_seeded;
     int rv;
-    *ret_is =
-        gossip_control_has_seat(retention->control, volume, &retention->self) && !replica_origin_is(content);
+    *ret_is = gossip_control_has_seat(retention->control, volume, &retention->self) &&
+              !replica_contents_origin_is(content);
     if (!*ret_is || attached == NULL)
         return 0;
     if (REPLICA_MUTANT(BUCKET_EVICT_BACKLOG)) {
@@ -76,7 +76,7 @@ int retention_kept_is_in_bucket(const struct gossip_retention *retention, const 
 {
     const struct attached_volume *attached = retention_kept_with_bucket(retention, volume);
     size_t reads = 0;
-    *ret_is = replica_origin_is(content); /* The origin takes the place of a bucket. */
+    *ret_is = replica_contents_origin_is(content); /* The origin takes the place of a bucket. */
     if (attached == NULL || !quorum_cover_is_trusted(retention->quorum, attached))
         return 0;
     return replica_catalog_covers(replica_volume_map(attached->volume),

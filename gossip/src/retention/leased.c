@@ -240,7 +240,7 @@ static bool may_rescue(const struct gossip_retention *retention, const struct go
     const struct replica_purge_state *purges =
         replica_purge_state(attached_volume_replica(retention->table, volume));
     return (from->every_volume || REPLICA_MUTANT(LEASE_OF_FOREIGN_DATA)) && purges->records_n == 0 &&
-           !replica_origin_is(content) && !purges->is_due &&
+           !replica_contents_origin_is(content) && !purges->is_due &&
            replica_contents_state(retention->contents, content) >= REPLICA_CONTENTS_FILLED;
 }
 

@@ -188,7 +188,8 @@ static int must_fetch(const struct gossip_retention *retention, const struct lea
     int rv = 0;
     *ret_must = gossip_control_has_seat(retention->control, &file->volume, &retention->self) &&
                 replica_contents_state(retention->contents, &file->content) < REPLICA_CONTENTS_FILLED &&
-                !replica_origin_is(&file->content) && !file->is_purged && !REPLICA_MUTANT(LEASE_WITHOUT_DATA);
+                !replica_contents_origin_is(&file->content) && !file->is_purged &&
+                !REPLICA_MUTANT(LEASE_WITHOUT_DATA);
     if (!*ret_must || retention_kept_with_bucket(retention, &file->volume) == NULL)
         return 0;
     if (file->is_expired)

@@ -72,7 +72,7 @@ static int find_open(struct search *search, bool *ret_holds)
 static int find_unversioned(struct search *search, bool *ret_holds)
 {
     const int rv = find_version(search, ret_holds);
-    *ret_holds = !*ret_holds && !replica_origin_is(search->content) &&
+    *ret_holds = !*ret_holds && !replica_contents_origin_is(search->content) &&
                  (!retention_opened_is_copy(search->retention, search->content) ||
                   retention_leased_files_find(search->retention, NULL, search->content) != NULL);
     return rv;

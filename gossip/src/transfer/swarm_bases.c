@@ -22,7 +22,7 @@
 /* A permit for differences would also let its source supply the chunks of an origin content. */
 static bool is_exempt(const struct replica_content_id *content)
 {
-    return replica_origin_is(content) && !REPLICA_MUTANT(ORIGIN_DIFFERENCES);
+    return replica_contents_origin_is(content) && !REPLICA_MUTANT(ORIGIN_DIFFERENCES);
 }
 
 static bool may_search(struct gossip_swarm *swarm, const struct replica_content_id *content)

@@ -125,7 +125,7 @@ bool swarm_import_download(struct swarm_job *job, bucket_done_fn *done)
     job->download.done = done;
     job->download.context = job;
     struct gossip_swarm *swarm = job->swarm;
-    if (!replica_origin_is(&job->content))
+    if (!replica_contents_origin_is(&job->content))
         return swarm_import_check(swarm,
                                   swarm->bucket_ops->read_start(swarm->imports->reader, &job->download));
     const struct swarm_origin *origin = swarm_fetch_find(swarm, &job->content)->origin;
@@ -536,7 +536,8 @@ bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *vo
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
     const struct swarm_holder *holder = fetch == NULL ? NULL : swarm_holder_find(fetch, asker);
     struct replica_location location;
-    const bool is_lessee = replica_origin_is(content) && swarm_import_is_coming(swarm, volume, content);
+    const bool is_lessee =
+        replica_contents_origin_is(content) && swarm_import_is_coming(swarm, volume, content);
     if (!open_imports(swarm, volume) || !(has_seat(swarm, volume) || is_lessee) ||
         content->length > REPLICA_CONTENT_SIZE_MAX)
         return false;
@@ -546,7 +547,7 @@ bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *vo
         (fetch->origin == NULL || gossip_control_has_seat(swarm->control, volume, asker)))
         return false;
     if (fetch == NULL &&
-        replica_origin_is(content)) /* This voter may be behind, or the version may have expired. */
+        replica_contents_origin_is(content)) /* This voter may be behind, or the version may have expired. */
         return swarm_import_check(swarm,
                                   swarm->bucket_ops->origin_find(swarm->bucket, volume, content,
                                                                  &(struct replica_origin_object){.size = 0}));

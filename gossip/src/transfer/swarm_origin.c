@@ -10,7 +10,7 @@ int swarm_origin_admit(struct gossip_swarm *swarm, const struct swarm_fetch *fet
                        const struct gossip_swarm_event *want, struct swarm_origin **ret_origin)
 {
     *ret_origin = NULL;
-    if (!replica_origin_is(&want->content))
+    if (!replica_contents_origin_is(&want->content))
         return 0;
     if (fetch != NULL)
         return replica_id_equal(swarm_import_volume(swarm, fetch), &want->volume) ? 0 : REPLICA_E_ABSENT;
@@ -44,7 +44,7 @@ bool swarm_origin_may_supply(const struct gossip_swarm *swarm, const struct repl
                              const struct replica_content_id *content,
                              const struct gossip_principal *supplier)
 {
-    return !replica_origin_is(content) ||
+    return !replica_contents_origin_is(content) ||
            (swarm->bucket != NULL && swarm->bucket_ops->origin_trusts(swarm->bucket, volume, supplier));
 }
 

@@ -116,7 +116,7 @@ struct recent_file *swarm_recent_add(struct gossip_swarm *swarm, const struct re
     if (file != NULL)
         file->is_saved = file->is_saved && is_recorded(swarm, content);
     if (file != NULL || recent == NULL || content->length <= REPLICA_CHUNK_SIZE || replica_span_is(content) ||
-        replica_origin_is(content))
+        replica_contents_origin_is(content))
         return file;
     if (recent->files.n == SWARM_RECENT_MAX)
         drop_oldest(recent);

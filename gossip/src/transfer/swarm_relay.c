@@ -146,8 +146,8 @@ static void end_relay(struct gossip_swarm *swarm, uint32_t slot, int code, struc
     struct swarm_relay *relay = swarm->group.relays[slot];
     if (!relay->is_cancelled) {
         const bool is_told = !relay->item.reads_through &&
-                             (code == REPLICA_E_BUSY ||
-                              (replica_origin_is(&relay->item.content) && swarm_origin_is_cause(code)));
+                             (code == REPLICA_E_BUSY || (replica_contents_origin_is(&relay->item.content) &&
+                                                         swarm_origin_is_cause(code)));
         relay->item.code = code == 0 ? swarm_serve_add_upload(swarm, relay->peer, &relay->item, update)
                            : is_told ? code
                                      : REPLICA_E_ABSENT;

@@ -103,7 +103,7 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         else if (here == REPLICA_CONTENTS_PARTIAL)
             state = SWARM_PARTIAL;
         if (state != SWARM_WHOLE && !imports && swarm_import_relays(swarm, volume, content, &from->store)) {
-            if (replica_origin_is(
+            if (replica_contents_origin_is(
                     content)) { /* A whole fleet may lack credentials, and must still form a swarm. */
                 map.others.n = swarm_ledger_others(swarm, content, &from->store, map.others.stores);
                 if (may_supply)

@@ -168,10 +168,10 @@ static void code_refused(struct replica_codec *c, struct swarm_item *item)
     code_piece(c, &item->kind, &item->index);
     replica_codec_int(c, &code);
     if (replica_codec_is_decoding(c))
-        item->code =
-            code == REPLICA_E_BUSY || (replica_origin_is(&item->content) && swarm_origin_is_cause((int)code))
-                ? (int)code
-                : REPLICA_E_ABSENT;
+        item->code = code == REPLICA_E_BUSY ||
+                             (replica_contents_origin_is(&item->content) && swarm_origin_is_cause((int)code))
+                         ? (int)code
+                         : REPLICA_E_ABSENT;
     replica_codec_end(c);
 }
 

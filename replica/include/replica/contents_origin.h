@@ -14,6 +14,7 @@
 #define REPLICA_CONTENTS_ORIGIN_MARKER    "remora orig"
 #define REPLICA_CONTENTS_ORIGIN_MARKER_AT (REPLICA_HASH_SIZE - sizeof REPLICA_CONTENTS_ORIGIN_MARKER)
 
+/* No Merkle root has the marker. */
 static inline bool replica_contents_origin_is(const struct replica_content_id *id)
 {
     return memcmp(id->root + REPLICA_CONTENTS_ORIGIN_MARKER_AT, REPLICA_CONTENTS_ORIGIN_MARKER,

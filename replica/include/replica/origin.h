@@ -7,6 +7,7 @@
 #ifndef REPLICA_ORIGIN_H
 #define REPLICA_ORIGIN_H
 
+#include "replica/contents_origin.h"
 #include "replica/op_list.h"
 #include "replica/tag.h"
 
@@ -30,8 +31,6 @@ bool replica_origin_is_version(const char *text);
 /* Decoding refuses an invalid object. */
 void replica_origin_code_object(struct replica_codec *c, struct replica_origin_object *object);
 
-/* Whether the id has the marker of origin ids, which no Merkle root has. */
-bool replica_origin_is(const struct replica_content_id *id);
 struct replica_content_id replica_origin_id(const struct replica_id *volume,
                                             const struct replica_origin_object *object);
 /* Whether id is that of the object in that volume. A fetch checks this before it uses an object that a peer has named. */

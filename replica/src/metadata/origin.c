@@ -3,7 +3,6 @@
 
 #include "metadata/map/map.h"
 #include "replica/condition.h"
-#include "replica/contents_origin.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 
@@ -52,11 +51,6 @@ void replica_origin_code_object(struct replica_codec *c, struct replica_origin_o
 }
 
 /* Ids */
-
-bool replica_origin_is(const struct replica_content_id *id)
-{
-    return replica_contents_origin_is(id);
-}
 
 struct replica_content_id replica_origin_id(const struct replica_id *volume,
                                             const struct replica_origin_object *object)
@@ -116,7 +110,7 @@ int replica_origin_entry(const struct replica_id *volume, const struct replica_o
 bool replica_origin_is_entry(const struct replica_entry *entry)
 {
     return entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_CONTENT &&
-           replica_origin_is(&entry->blob.content);
+           replica_contents_origin_is(&entry->blob.content);
 }
 
 bool replica_origin_is_hidden(const char *name, size_t n)

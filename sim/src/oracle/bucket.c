@@ -12,7 +12,7 @@ const struct replica_content_id *oracle_bucket_content_of(const struct replica_o
 {
     const struct replica_blob *blob = &op->entry.blob;
     return !op->tombstone && op->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
-                   blob->content.length > 0 && !replica_origin_is(&blob->content)
+                   blob->content.length > 0 && !replica_contents_origin_is(&blob->content)
                ? &blob->content
                : NULL;
 }

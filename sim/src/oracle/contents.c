@@ -64,7 +64,7 @@ static bool may_relay(const struct gossip_peer *peer, const struct replica_conte
         const struct gossip_volume *entry = gossip_control_volume_at(control, i);
         const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
         struct replica_origin_object object;
-        if (volume != NULL && replica_origin_is(content) &&
+        if (volume != NULL && replica_contents_origin_is(content) &&
             (gossip_swarm_is_fetching(gossip_peer_swarm(peer), content) ||
              replica_origin_find(replica_volume_map(volume), content, &object) == 0))
             return true;

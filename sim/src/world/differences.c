@@ -50,7 +50,7 @@ void differences_write(struct node *node, const struct event *event, struct goss
     bool is_permitted = true;
     const uint8_t *rebuilt;
     step->bytes = event->size;
-    if (replica_origin_is(&event->content)) {
+    if (replica_contents_origin_is(&event->content)) {
         step->code = gossip_permits_supply(&node->permits, step->message.from, &event->content, event->piece)
                          ? replica_contents_origin_write(node->disk.contents, &event->content, chunk.index,
                                                          event->bytes, event->size)

@@ -214,7 +214,7 @@ void network_send_piece(struct world *world, size_t from, size_t to, const struc
     struct event *event = address(world, EVENT_PIECE, from, to, bytes, n);
     event->content = *content;
     event->piece = piece;
-    if (world->nodes[from].is_forger && replica_origin_is(content))
+    if (world->nodes[from].is_forger && replica_contents_origin_is(content))
         event->bytes[0] ^= 1;
     world->fates.sent += to != from;
     network_push(world, event);

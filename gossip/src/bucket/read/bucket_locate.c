@@ -108,7 +108,7 @@ int bucket_locate(struct gossip_bucket *bucket, struct bucket_locator *locator,
     struct bucket_located *cached = find_cached(locator, volume, content), *scratch = &locator->scratch;
     const struct replica_volume *replica;
     int rv;
-    if (replica_origin_is(content))
+    if (replica_contents_origin_is(content))
         return bucket_origin_locate(bucket, volume, content, ret_location);
     if (found == NULL)
         return REPLICA_E_NOTFOUND;

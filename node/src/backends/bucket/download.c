@@ -163,7 +163,7 @@ static int write_piece(const struct node_bucket_task *task, const struct replica
                        struct replica_piece piece, const void *bytes, size_t n)
 {
     struct replica_contents *contents = task->orders->host.contents;
-    if (!replica_origin_is(content))
+    if (!replica_contents_origin_is(content))
         return replica_contents_write(contents, content, piece, bytes, n);
     return task->order->origin != NULL
                ? replica_contents_origin_write(contents, content, piece.index, bytes, n)

@@ -54,7 +54,7 @@ static struct arrival *new_arrival(struct node *node, const struct gossip_princi
 static int write_piece(struct node *node, const struct gossip_principal *from,
                        const struct node_differences_piece *piece)
 {
-    if (!replica_origin_is(&piece->content))
+    if (!replica_contents_origin_is(&piece->content))
         return node_differences_write(node->differences, node->store->contents, piece);
     return node->config->data_plain
                ? REPLICA_E_ORIGIN

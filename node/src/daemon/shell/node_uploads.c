@@ -449,7 +449,7 @@ static int encode_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret
 static int load_parcel(struct node_parcel *parcel, uint8_t *bytes, size_t *ret_n)
 {
     struct upload *upload = upload_of(parcel);
-    return !replica_origin_is(&upload->order.content) && read_unverified(upload, bytes, ret_n) == 0
+    return !replica_contents_origin_is(&upload->order.content) && read_unverified(upload, bytes, ret_n) == 0
                ? 0
                : read_verified(upload, bytes, ret_n);
 }
@@ -506,7 +506,7 @@ static bool use_bulk_channel(struct upload *upload)
 static void proceed(struct upload *upload)
 {
     struct node *node = upload->node;
-    if (node->config->data_plain && replica_origin_is(&upload->order.content)) {
+    if (node->config->data_plain && replica_contents_origin_is(&upload->order.content)) {
         upload->code = REPLICA_E_ORIGIN;
         post(upload, finish);
     } else if (node->ending || has_expired(upload)) {

@@ -62,7 +62,7 @@ static void adapt_window(struct node_fetch_queue *queue, const struct request *r
     const uint64_t weight = replica_clamp(weight_of(request), 0, queue->window);
     if (took_ms < queue->fastest_ms)
         queue->fastest_ms = took_ms;
-    if (took_ms > queue->fastest_ms + QUEUEING_MS && !replica_origin_is(&request->content))
+    if (took_ms > queue->fastest_ms + QUEUEING_MS && !replica_contents_origin_is(&request->content))
         queue->window = replica_clamp(queue->window - weight / 2, WINDOW_MIN, WINDOW_MAX);
     else if (queue->is_full)
         queue->window = replica_clamp(queue->window + weight, WINDOW_MIN, WINDOW_MAX);

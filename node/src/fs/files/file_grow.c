@@ -86,7 +86,8 @@ int node_file_grow_prove(struct node_file *longer, const struct replica_blob *pr
     int rv = 0;
     assert(prefix->kind != REPLICA_BLOB_DRAFT);
     if (version->source == FILE_DRAFT || version->size <= size ||
-        (version->source == FILE_CONTENT && replica_origin_is(replica_contents_reader_id(version->reader))))
+        (version->source == FILE_CONTENT &&
+         replica_contents_origin_is(replica_contents_reader_id(version->reader))))
         rv = REPLICA_E_MISMATCH;
     else if (size > 0)
         rv = compare_prefix(version, prefix, size);

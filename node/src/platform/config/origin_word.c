@@ -1,5 +1,6 @@
 #include "platform/config/origin_word.h"
 
+#include "gossip/origin.h"
 #include "platform/http/format.h"
 #include "platform/http/url.h"
 #include "platform/hub/repo.h"
@@ -11,8 +12,7 @@
 
 bool origin_word_is(const char *text)
 {
-    return strncmp(text, "s3://", ORIGIN_WORD_SCHEME_N) == 0 ||
-           strncmp(text, "hf://", ORIGIN_WORD_SCHEME_N) == 0;
+    return gossip_origin_kind_of(text) != GOSSIP_ORIGIN_NONE;
 }
 
 /* These append the canonical form, and return the rest of the text, or NULL if the text is invalid. */

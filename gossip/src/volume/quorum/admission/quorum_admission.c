@@ -59,7 +59,7 @@ static size_t find_challenge(const struct admission *admission, const struct rep
 
 static void close_challenge(const struct gossip_quorum *quorum, struct admission *admission, size_t at)
 {
-    const bool was_begun = !replica_origin_is(&admission->open[at]);
+    const bool was_begun = !replica_contents_origin_is(&admission->open[at]);
     if (was_begun && admission->stores_pieces && data_in_top_piece(&admission->open[at]) > 0)
         replica_contents_end(quorum->table->contents, &admission->open[at]);
     if (was_begun && admission->open[at].length > REPLICA_CHUNK_SIZE)
@@ -117,7 +117,7 @@ static void send_challenges(const struct gossip_quorum *quorum, const struct adm
         return;
     for (size_t i = first; i < admission->open_n; i++) {
         /* No bytes prove an origin id. Its challenge stays open until this voter has applied a listing with it. */
-        if (admission->has_top_piece[i] || replica_origin_is(&admission->open[i]))
+        if (admission->has_top_piece[i] || replica_contents_origin_is(&admission->open[i]))
             continue;
         asked[n++] = admission->open[i];
         if (admission->open[i].length > REPLICA_PAGE_SIZE)
@@ -163,7 +163,7 @@ static int is_entitled(const struct gossip_quorum *quorum, const struct admissio
     *ret_is = true;
     update->reads += 2;
     if (REPLICA_MUTANT(ADMIT_WITHOUT_PROOF) ||
-        (REPLICA_MUTANT(ORIGIN_TAG_OF_UNLISTED) && replica_origin_is(content)) ||
+        (REPLICA_MUTANT(ORIGIN_TAG_OF_UNLISTED) && replica_contents_origin_is(content)) ||
         carries_content(&admission->proposal, content) ||
         quorum_offer_refers(quorum, &admission->proposal.volume, content))
         return 0;
@@ -496,7 +496,7 @@ static bool take_proof(const struct gossip_quorum *quorum, struct admission *adm
                        const struct gossip_swarm_event *event, struct gossip_update *update)
 {
     const size_t at = find_challenge(admission, &event->content);
-    if (at == admission->open_n || replica_origin_is(&event->content) ||
+    if (at == admission->open_n || replica_contents_origin_is(&event->content) ||
         !(admission->has_top_piece[at] ? quorum_possession_on_piece(&admission->possession, event)
                                        : quorum_challenge_is_met(event)))
         return false;

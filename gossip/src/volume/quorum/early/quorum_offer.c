@@ -191,7 +191,7 @@ static int add_offer(struct gossip_quorum *quorum, const struct gossip_quorum_ev
         offer->generation = 0;
         return 0;
     }
-    if (content->length == 0 || replica_span_is(content) || replica_origin_is(content) ||
+    if (content->length == 0 || replica_span_is(content) || replica_contents_origin_is(content) ||
         quorum->offers_n == OFFERS_MAX || /* prepare will ask for the rest */
         replica_contents_state(quorum->table->contents, content) >= REPLICA_CONTENTS_FILLED)
         return 0;

@@ -335,7 +335,7 @@ static int refusal(const struct gossip_volume *volume, const struct replica_delt
         return REPLICA_E_REFUSED;
     if (delta->ops == NULL && delta->ops_content.length > REPLICA_OPS_SIZE_MAX)
         return REPLICA_E_TOOBIG;
-    if (delta->ops == NULL && replica_origin_is(&delta->ops_content))
+    if (delta->ops == NULL && replica_contents_origin_is(&delta->ops_content))
         return REPLICA_E_MALFORMED;
     return delta->conditions_size > REPLICA_CONDITIONS_SIZE_MAX
                ? REPLICA_E_TOOBIG

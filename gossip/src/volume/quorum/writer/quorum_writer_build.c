@@ -136,7 +136,7 @@ static int carry(void *context, const struct replica_op *op)
         if (replica_content_id_equal(&c->delta->carried[i].id, id))
             return 0;
     bytes = &c->bytes[c->delta->carried_n];
-    if (id->length == 0 || replica_origin_is(id) ||
+    if (id->length == 0 || replica_contents_origin_is(id) ||
         replica_contents_read_piece(c->quorum->table->contents, id, piece, bytes) != 0)
         return 0;
     c->delta->carried[c->delta->carried_n].id = *id;

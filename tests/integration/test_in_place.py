@@ -72,6 +72,7 @@ class OneNode(unittest.TestCase):
         self.out("get", url, str(self.home))
         self.out("checkout", f"{url}/d", f"{self.home}/out")
         self.assertEqual((read(self.home / "read/a.txt"), read(self.home / "out/b c:@%41")), (b"1", b"22"))
+        self.assertEqual(ask(self.node, "warm", url, "--wait")["files"], 2)
         self.out("pin", f"{url}/d", "--wait")
         self.assertIn("other-name:/d", self.out("pin"))
         for words in ("unpin",), ("evict",), ("refresh",), ("volume", "info"), ("volume", "verify"):
@@ -81,6 +82,7 @@ class OneNode(unittest.TestCase):
         self.refused("takes a whole volume", "volume", "delete", "-y", f"{url}/d")
 
     def test_the_longest_prefix_wins_and_names_do_not_count(self):
+        self.cluster.put({"p/a/x": b"1"})
         for name, prefix, *options in ("some", "p/a", "--include", "x"), ("long", "p/a"), ("short", "p"):
             self.cluster.create(name, *options, url=f"s3://bucket/{prefix}")
         self.assertEqual([resolve(self.node, f"s3://bucket/{key}", create=True) for key in ("p", "p/a/", "p/a/f", "p/ab")],
@@ -103,10 +105,43 @@ class OneNode(unittest.TestCase):
 
     def test_a_creator_gets_a_volume_without_patterns(self):
         url = "s3://bucket/filtered"
+        self.cluster.put({"filtered/x": b"1"})
         self.cluster.create("filtered", "--include", "x")
         self.assertEqual(resolve(self.node, url), ("filtered", ""))
         self.assertRegex(resolve(self.node, f"{url}/part", create=True)[0], "^s3-part-")
         self.assertRegex(resolve(self.node, url, create=True)[0], "^s3-filtered-")
+
+    def test_an_empty_first_listing_is_an_error(self):
+        self.cluster.put({"single/f": b"1"})
+        create = "volume", "create", "empty", "--origin"
+        self.refused("not a single object", "mount", "s3://bucket/single/f", f"{self.home}/x", code=1)
+        self.cluster.create("single")
+        self.refused("not a single object", *create, "s3://bucket/single/f", code=1)
+        self.refused("no file matches", *create, "s3://bucket/single", "--include", "x", code=1)
+        self.assertEqual(self.out("cat", "s3://bucket/single/f"), "1")
+        self.out(*create, "s3://bucket/empty", "--refresh", "1h")
+        self.cluster.put({"single/f": None})
+        self.assertEqual(self.cluster.refresh("single")["removed"], 1)
+
+    def test_doctor_reports_missing_and_failed_listings(self):
+        def findings():
+            return self.node.cli("doctor", check=None).stdout.decode()
+
+        self.cluster.create("ill", "--no-list")
+        remora.wait_for("doctor says nothing", lambda: "volume ill has no listing" in findings())
+        self.refused("no files", "refresh", "ill", code=1)
+        self.assertIn("listing of volume ill failed: it contains no files", findings())
+        self.cluster.put({"ill/f": b"1"})
+        self.cluster.refresh("ill")
+        self.assertNotIn("volume ill", findings())
+
+    def test_mistaken_urls_get_usable_advice(self):
+        self.cluster.put({"advice/f": b"1"})
+        self.cluster.create("advice")
+        self.refused("write advice@v1 instead", "ls", "s3://bucket/advice@v1", code=1)
+        self.refused("--origin 's3://bucket/a b'`", "ls", "s3://bucket/a b", code=1)
+        for url in "s3:/bucket/a", "S3://bucket/a", "s3a://bucket/a", "s3://bucket/t10:30":
+            self.refused("begins with s3://.*`remora mount`", "run", "-v", f"{url}:{self.home}/x", "true")
 
     def test_revisions_and_types_are_different_origins(self):
         for i, (name, branch) in enumerate([("o", "main"), ("o/n", "main"), ("o/n", "refs/pr/1"), ("datasets/o/n", "main")]):

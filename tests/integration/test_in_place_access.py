@@ -91,6 +91,7 @@ class Access(unittest.TestCase):
             self.assertNotIn(b"password", self.voter.cli("volume", "create", "mine", "--origin", url, check=2).stderr)
         with self.voter.api() as api:
             api.call("volume.create", name="api", origin="s3://bucket/open/api", endpoint=other.url)
+        self.cluster.put({"open/api/f": b"1", "open/cli/f": b"1"})
         self.voter.cli("volume", "create", "cli", "--origin", "s3://bucket/open/cli", env=buckets.environment(other.url))
         for name in "api", "cli":
             self.cluster.refresh(name)
@@ -128,7 +129,7 @@ class Pods(unittest.TestCase):
             self.assertRaisesRegex(Failure, "is unknown", machine.publish, volume="s3://bucket/open", **{key: cluster.endpoint})
         self.assertEqual((origins_of(machine.voter), cluster.proxy.requests, cluster.hub.requests), ([], [], []))
 
-        cluster.create("filtered", "--include", "x", url="s3://bucket/open")
+        cluster.create("filtered", "--include", "f", url="s3://bucket/open")
         self.assertRaisesRegex(Failure, "FAILED_PRECONDITION: volume filtered has only", machine.publish, volume="s3://bucket/open", secret=secret)
         attributes = {"volume": "s3://bucket/open", "subPath": "inner", "mode": MANY_WRITERS}
         targets = [machine.publish(**attributes), machine.publish(volume="s3://bucket/open/inner"), machine.publish(volume="hf://owner/secret")]
@@ -141,6 +142,9 @@ class Pods(unittest.TestCase):
         machine.publish(targets[1], volume="s3://bucket/open/inner")  # A restarted kubelet repeats its calls.
         machine.publish(targets[3], volume="inner", inline="team")
         self.assertRaisesRegex(Failure, "ALREADY_EXISTS", machine.publish, targets[0], volume="s3://bucket/open")
+        self.assertRaisesRegex(Failure, "contains no files", machine.publish, volume="s3://bucket/late")
+        cluster.put({"late/f": b"1"})
+        targets.append(machine.publish(volume="s3://bucket/late"))
         for target in targets:
             machine.unpublish(target)
         machine.wait_clean()

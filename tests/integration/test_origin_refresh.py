@@ -220,7 +220,7 @@ class Credentials(unittest.TestCase):
                 self.assertIn(b"rejects the credentials", node.cli("refresh", "v2", check=7).stderr)
                 node.stop()
                 node.environment = cluster.environment(credentials=False)
-                self.assertIn(b"does not allow anonymous access", node.start().cli("refresh", "v2", check=7).stderr)
+                self.assertRegex(node.start().cli("refresh", "v2", check=7).stderr, b"does not allow anonymous access.*restart it")
                 cluster.make_public()
                 self.assertEqual(changes(cluster.refresh("v2")), (1, 0, 0))
                 node.stop()

@@ -90,6 +90,8 @@ void gossip_refresh_close(struct gossip_refresh *refresh);
 void gossip_refresh_ask(struct gossip_refresh *refresh, struct gossip_refresh_call *call,
                         const struct replica_id *volume, uint64_t since_ms, uint32_t timeout_ms);
 void gossip_refresh_end(struct gossip_refresh *refresh, struct gossip_refresh_run *run);
+/* Why this node's last run failed, unless the volume was listed since. Otherwise NULL. It is borrowed until a run ends, or the next tick. */
+const char *gossip_refresh_failure(const struct gossip_refresh *refresh, const struct replica_id *volume);
 /* About once a second: refreshes the volumes whose interval has passed, or whose last listing was interrupted. */
 void gossip_refresh_tick(struct gossip_refresh *refresh, struct gossip_time time);
 

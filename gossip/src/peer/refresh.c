@@ -277,6 +277,16 @@ void gossip_refresh_end(struct gossip_refresh *refresh, struct gossip_refresh_ru
     (void)gossip_rpc_start(gossip_peer_rpc(refresh->peer), &volume->waiters);
 }
 
+const char *gossip_refresh_failure(const struct gossip_refresh *refresh, const struct replica_id *volume)
+{
+    REPLICA_LIST_EACH (struct refreshed, known, &refresh->volumes, link)
+        if (replica_id_equal(&known->run.volume, volume) && known->last.code != 0 &&
+            known->last.code != REPLICA_E_CONFLICT &&
+            read_listing(refresh, volume).time_ms <= known->last.listing.time_ms)
+            return known->last.text;
+    return NULL;
+}
+
 /* A run that is under way may have passed a key that the asker has just written. */
 static void serve_ticket(struct gossip_refresh *refresh, struct refreshed *volume,
                          const struct gossip_refresh_question *question, struct gossip_refresh_report *report)

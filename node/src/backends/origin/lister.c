@@ -6,6 +6,7 @@
 #include "platform/http/format.h"
 #include "platform/process/log.h"
 #include "platform/process/thread.h"
+#include "platform/s3/chain.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -141,7 +142,12 @@ static void *run_lister(void *context)
         lister->code =
             lister->origin.kind == GOSSIP_ORIGIN_HUB ? list_repository(&session) : list_prefix(&session);
     if (lister->code != 0) {
-        strcpy(lister->text, session.pages.error.message);
+        const char *message = session.pages.error.message;
+        const bool names_variables =
+            strstr(message, S3_CHAIN_ADVICE) != NULL || strstr(message, "HF_TOKEN") != NULL;
+        snprintf(lister->text, sizeof lister->text, "%.920s%s", message,
+                 names_variables ? "; the node does not see your shell's variables, so restart it with them"
+                                 : "");
         replica_origin_plan_close(&lister->plan);
     }
     download_close_downloader(&session.downloader);

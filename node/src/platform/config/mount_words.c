@@ -230,6 +230,13 @@ static int read_source(const char *text, struct mount_words *words, const char *
     return 0;
 }
 
+static bool resembles_origin(const char *text)
+{
+    return strncmp(text, "s3:", 3) == 0 || strncmp(text, "hf:", 3) == 0 ||
+           (strstr(text, "://") != NULL &&
+            strncmp(text, MOUNT_WORDS_SCHEME, strlen(MOUNT_WORDS_SCHEME)) != 0);
+}
+
 int mount_words_parse(const char *text, struct mount_words *ret_words,
                       char ret_message[MOUNT_WORDS_MESSAGE_MAX])
 {
@@ -250,6 +257,11 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
     at += directory_n;
     while (*at == ':') {
         size_t n = strcspn(++at, ":");
+        if (strspn(at, "/.~") > 0 && resembles_origin(text))
+            return refuse(ret_message,
+                          "\"%.80s\" has too many colons before the directory; a URL begins with s3:// or "
+                          "hf://, and one with a further colon needs `remora mount`",
+                          text);
         int code = read_option(at, n, &words, ret_message);
         if (code != 0)
             return code;

@@ -91,6 +91,22 @@ static void commit_parts(struct api_call *call)
     }
 }
 
+/* An empty volume would hide a mistake in its URL, and would capture that URL from a volume with a shorter prefix. */
+static int check_first_listing(struct listing *listing, const struct gossip_origin *origin)
+{
+    struct node_origin_lister *lister = &listing->lister;
+    if (listing->marker.stamp.hlc != 0 || origin->refresh_ms != 0 ||
+        lister->plan.counts.objects + lister->plan.counts.skipped > 0)
+        return 0;
+    snprintf(lister->text, sizeof lister->text, "%s. To wait for an upload, create the volume with --refresh",
+             lister->keys > 0 && origin->include[0] != '\0'
+                 ? "no file matches the --include patterns"
+                 : "it contains no files; check its spelling, and that it names a directory and not a single "
+                   "object");
+    lister->code = REPLICA_E_NOTFOUND;
+    return lister->code;
+}
+
 static void list_and_commit(struct api_call *call)
 {
     struct listing *listing = call->state;
@@ -111,6 +127,8 @@ static void list_and_commit(struct api_call *call)
                 node_origin_lister_cancel(&listing->lister);
         }
         call->code = listing->lister.code == REPLICA_E_CANCELLED ? REPLICA_E_DELETED : listing->lister.code;
+        if (call->code == 0 && volume != NULL)
+            call->code = check_first_listing(listing, &volume->origin);
         if (call->code == 0)
             API_AWAIT(call, api_task_call(call, commit_parts));
     }

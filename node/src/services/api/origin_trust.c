@@ -1,8 +1,9 @@
-/* Which members can read and supply the data of origin volumes, as far as an operator must know. */
+/* Which members can read and supply the data of origin volumes, and what `doctor` says about these volumes. */
 #include "services/api/volume_origin.h"
 
 #include "gossip/scope.h"
 #include "replica/plural.h"
+#include "services/api/api_internal.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -108,6 +109,29 @@ static void diagnose_suppliers(const struct api_call *call, const struct node_ro
                    volume->name, untrusted.n, replica_plural(untrusted.n, "node", "nodes"), untrusted.names);
 }
 
+/* Only a voter knows of failures, and is sure to have the marker. */
+static void diagnose_listing(const struct api_call *call, const struct gossip_volume *volume,
+                             struct doctor_report *report)
+{
+    const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &volume->id);
+    const char *failure = gossip_refresh_failure(&call->api->refresh, &volume->id);
+    struct replica_origin_listing listing = {0};
+    struct gossip_member_record self;
+    char advice[256];
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    if (replica == NULL || !gossip_configuration_is_voter(&volume->configuration, &self.store))
+        return;
+    (void)replica_origin_listing(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                 &listing);
+    snprintf(advice, sizeof advice, "run `remora refresh %s`, or delete the volume if its URL is wrong",
+             volume->name);
+    if (failure != NULL)
+        doctor_say(report, "origins", DOCTOR_WARNING, advice, "the last listing of volume %s failed: %s",
+                   volume->name, failure);
+    else if (listing.stamp.hlc == 0)
+        doctor_say(report, "origins", DOCTOR_WARNING, advice, "volume %s has no listing yet", volume->name);
+}
+
 void api_origin_trust_diagnose(struct api_call *call, const struct node_roll *roll,
                                struct doctor_report *report)
 {
@@ -116,8 +140,10 @@ void api_origin_trust_diagnose(struct api_call *call, const struct node_roll *ro
     diagnose_releases(call, report);
     for (size_t i = 0; i < gossip_control_volumes(control) && report->n - before < FINDINGS_MAX; i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
-        if (volume->origin.url[0] != '\0' && !volume->deleted)
+        if (volume->origin.url[0] != '\0' && !volume->deleted) {
+            diagnose_listing(call, volume, report);
             diagnose_suppliers(call, roll, volume, report);
+        }
     }
     if (report->n == before)
         doctor_say(report, "origins", DOCTOR_WELL, "",

@@ -2,6 +2,7 @@
 #include "services/api/selection.h"
 
 #include "gossip/partial.h"
+#include "replica/origin.h"
 #include "replica/pin_path.h"
 #include "replica/view_files.h"
 #include "replica/view_partial.h"
@@ -289,6 +290,8 @@ static int visit_entry(void *context, struct replica_path path, const struct rep
         (lies_in(path, root) ||
          replica_path_set_covers(&selection->targets[selection->at], selection->tree - 1, path)))
         return 0; /* An earlier tree included it. */
+    if (replica_origin_is_marker(path))
+        return 0;
     if (entry->kind != REPLICA_KIND_SYMLINK)
         return visiting->visit(visiting->context, path, entry);
     return path.size == root.size && selection->tree == 0 ? 0 /* walk_tree has followed it. */

@@ -2,6 +2,7 @@
 #include "services/api/volume_origin.h"
 
 #include "gossip/bucket_address.h"
+#include "platform/process/quote.h"
 #include "replica/origin.h"
 #include "replica/origin_shown.h"
 
@@ -69,7 +70,7 @@ int api_volume_origin_refuse_copy(struct api_call *call, const struct replica_vi
     return api_call_fail(
         call, REPLICA_E_REFUSED,
         "volume %s only caches its origin, so it cannot be copied or cloned; use `remora import VOL %s`",
-        volume->name, volume->origin.url);
+        volume->name, node_quote_path(volume->origin.url).text);
 }
 
 bool api_volume_origin_overlaps(const struct gossip_volume *volume, const char *path,

@@ -4,6 +4,7 @@
 
 #include "backends/origin/client.h"
 #include "platform/config/origin_word.h"
+#include "platform/process/quote.h"
 #include "services/api/methods.h"
 
 #include <ctype.h>
@@ -218,6 +219,21 @@ static void locate_found(struct api_call *call)
     }
 }
 
+/* Fails the call if the URL looks like a version of an existing volume. */
+static int refuse_version(struct api_call *call, int code, struct origin_word word)
+{
+    char *version = strrchr(word.url, '@');
+    if (version == NULL)
+        return 0;
+    *version++ = '\0';
+    const struct gossip_volume *volume =
+        gossip_origin_resolve(gossip_peer_control(api_peer(call)), word.url, is_eligible, call);
+    if (volume == NULL)
+        return 0;
+    return api_call_fail(call, code, "an s3:// URL cannot select a version; write %s@%.*s instead",
+                         volume->name, (int)strcspn(version, "/"), version);
+}
+
 /* If the key looks like a file, the advice names its directory. */
 static void fail_unresolved(struct api_call *call, int code, const struct origin_word *word)
 {
@@ -225,10 +241,15 @@ static void fail_unresolved(struct api_call *call, int code, const struct origin
                *dot = slash == NULL ? NULL : strrchr(slash, '.');
     const bool is_file =
         gossip_origin_kind_of(word->url) == GOSSIP_ORIGIN_S3 && dot != NULL && isalpha((unsigned char)dot[1]);
+    char origin[sizeof word->url];
+    if (refuse_version(call, code, *word) != 0)
+        return;
+    snprintf(origin, sizeof origin, "%.*s", is_file ? (int)(slash - word->url) : (int)word->origin_n,
+             word->url);
     api_call_fail(call, code,
                   "no volume that you may read contains %.300s; an operator creates one with `remora volume "
-                  "create NAME --origin %.*s`",
-                  word->url, is_file ? (int)(slash - word->url) : (int)word->origin_n, word->url);
+                  "create NAME --origin %s`",
+                  word->url, node_quote_path(origin).text);
 }
 
 static void reply_resolved(struct api_call *call, const struct resolving *resolving)

@@ -7,7 +7,9 @@
 
 const struct node_bottleneck_words NODE_BOTTLENECK_WORDS[NODE_BOTTLENECKS_N] = {
     [NODE_BOTTLENECK_NONE] = {"", "", ""},
-    [NODE_BOTTLENECK_LINK] = {"link", "the link or the other side", "`remora bench PEER` measures the link"},
+    [NODE_BOTTLENECK_LINK] =
+        {"link", "the link or the other side",
+         "if that is a peer and not a bucket or the Hub, `remora bench PEER` measures the link"},
     [NODE_BOTTLENECK_READER] = {"reader", "the reading program or its mount",
                                 "read with more threads, or mount with --read-only --preload"},
     [NODE_BOTTLENECK_RATE_LIMIT] = {"rate_limit", "--download-limit", "raise or remove that setting"},

@@ -107,6 +107,8 @@ static void print_result(const struct cli_value *result)
     print_verdict(result, "mount_read");
     print_verdict(result, "bucket_read");
     print_verdict(result, "bucket_write");
+    if (cli_value_has(result, "bucket_read"))
+        puts("No bucket was measured; the figures for buckets are the limits of this machine.");
 }
 
 static bool has_figure(const struct cli_value *map, const char *part, const char *key)

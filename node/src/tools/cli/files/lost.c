@@ -1,6 +1,6 @@
 #include "tools/cli/files/lost.h"
 
-#include "tools/cli/output/quote.h"
+#include "platform/process/quote.h"
 #include "tools/cli/view.h"
 
 #include <string.h>
@@ -64,7 +64,7 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
         cli_warn(
             "%s was written elsewhere at the same time: %s has replaced %s; `remora restore %s %s%s --at "
             "%s` restores that version",
-            path, won, lost, state.volume, path[0] == '-' ? "/" : "", cli_quote_path(path).text,
+            path, won, lost, state.volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
             cli_value_label(meeting.lost, "commit"));
     }
     cli_value_destroy(&meeting.history);

@@ -3,7 +3,7 @@
 #include "tools/cli/files/removals.h"
 
 #include "gossip/member.h"
-#include "tools/cli/output/quote.h"
+#include "platform/process/quote.h"
 
 #include <string.h>
 
@@ -81,5 +81,5 @@ void cli_removals_warn_of_earlier(struct cli *cli, const char *path, const char 
         cli_warn("%s: earlier commits had already removed %llu of its entries; `remora restore %s@%s /%s` "
                  "makes the directory equal to its state before them, which deletes any newer entries",
                  path, (unsigned long long)search.removed_n, volume, search.before,
-                 cli_quote_path(path).text);
+                 node_quote_path(path).text);
 }

@@ -1,9 +1,9 @@
 #include "tools/cli/mount/choice.h"
 
 #include "fs/mount/mount.h"
+#include "platform/process/quote.h"
 #include "replica/plural.h"
 #include "tools/cli/mount/mount.h"
-#include "tools/cli/output/quote.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -91,9 +91,9 @@ static void add_command(const struct choice *choice, struct group *group, const 
     if (path != NULL && is_discard(choice)) /* A mounted view cannot be discarded. */
         snprintf(group->commands + at, size,
                  "%s`remora umount %s` and then `remora discard %s --label \"%s\"`", gap,
-                 cli_quote_path(path).text, volume, label);
+                 node_quote_path(path).text, volume, label);
     else if (path != NULL)
-        snprintf(group->commands + at, size, "%s`remora %s %s`", gap, verb, cli_quote_path(path).text);
+        snprintf(group->commands + at, size, "%s`remora %s %s`", gap, verb, node_quote_path(path).text);
     else
         snprintf(group->commands + at, size, "%s`remora %s %s --label \"%s\"`", gap, verb, volume, label);
     at = strlen(group->commands);

@@ -2,9 +2,9 @@
  * child process therefore makes the call. */
 #include "fs/mount/life/point.h"
 #include "fs/mount/mount.h"
+#include "platform/process/quote.h"
 #include "platform/process/syscalls.h"
 #include "tools/cli/mount/mount.h"
-#include "tools/cli/output/quote.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -78,14 +78,14 @@ int cli_mount_probe(const char *path, uint32_t timeout_ms, struct replica_id *re
                  "%s: the mount is waiting for its node; start the node, or run `remora umount %s`. A shared "
                  "mount "
                  "also waits for a majority of the voters",
-                 path, cli_quote_path(path).text);
+                 path, node_quote_path(path).text);
         return cli_interrupted() ? CLI_INTERRUPTED : CLI_UNAVAILABLE;
     }
     if (probe.error == ENOTCONN || probe.error == ECONNABORTED ||
         (probe.error == EIO && mount_point_is_dead(path))) {
         snprintf(ret_text, size,
                  "%s: the node that served this mount has exited; `remora umount %s` clears it", path,
-                 cli_quote_path(path).text);
+                 node_quote_path(path).text);
         return CLI_UNAVAILABLE;
     }
     if (probe.error != 0 && probe.error != ENODATA && probe.error != ENOTSUP) {

@@ -24,9 +24,7 @@ static void warn_of_gaps(const char *volume, const struct cli_value *answer)
         cli_warn("skipped %llu more %s; the voter's log has the first 100", more,
                  replica_plural(more, "key", "keys"));
     if (cli_value_number(answer, "commits") > 0 && cli_value_number(answer, "objects") == 0)
-        cli_warn(
-            "volume %s has no files; check its --include, and that its URL names a prefix and not an object",
-            volume);
+        cli_warn("volume %s has no files until a refresh finds some at its origin", volume);
 }
 
 static int call_refresh(struct cli *cli, const char *volume, bool if_missing, struct cli_value **answer)

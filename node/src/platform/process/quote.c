@@ -1,15 +1,15 @@
-#include "tools/cli/output/quote.h"
+#include "platform/process/quote.h"
 
 #include <stdbool.h>
 #include <string.h>
 
 #define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/._-+,:@"
 
-struct cli_quoted cli_quote_path(const char *path)
+struct node_quoted node_quote_path(const char *path)
 {
     const bool is_plain = path[0] != '\0' && path[strspn(path, PLAIN)] == '\0';
     const char *quote = is_plain ? "" : "'";
-    struct cli_quoted quoted;
+    struct node_quoted quoted;
     char *end = stpcpy(quoted.text, quote);
     for (size_t i = 0; i < PATH_MAX && path[i] != '\0'; i++)
         if (path[i] == '\'')

@@ -1,4 +1,5 @@
 """A cache on a disk that is far slower than the network."""
+import os
 import pathlib
 import random
 import re
@@ -45,6 +46,27 @@ class SlowCache(unittest.TestCase):
         self.disk.set_rate(100)
         self.cache.cli("warm", "v", "/f", "--wait")
         self.assertTrue(any(path.read_bytes() == DATA for path in pathlib.Path(self.cache.data).glob("**/data/*/*")))
+
+    def test_small_files_leave_little_for_a_commit_to_sync(self):
+        self.begin()
+        self.disk.set_rate(float("inf"))
+        source, size, count = pathlib.Path(self.enterContext(remora.scratch())), MIB // 2, 32
+        for i in range(count):
+            (source / str(i)).write_bytes(DATA[i:i + size])
+        self.voter.cli("put", "v", str(source), "/small")
+        top = self.file.parent.with_name("newer")
+        self.cache.cli("mount", "v", str(top), "--read-only")
+        device = os.stat(self.disk.path).st_dev
+        counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
+
+        def written_bytes():
+            return 512 * int(counters.read_text().split()[6])
+
+        self.disk.set_rate(4)
+        before = written_bytes()
+        for i in range(count):
+            self.assertTrue((top / "small" / str(i)).read_bytes() == DATA[i:i + size])
+        self.assertGreater(written_bytes() - before, count * size // 3)
 
     @remora.full("it takes as long as the first case")
     def test_a_preload_does_not_wait_for_the_disk(self):

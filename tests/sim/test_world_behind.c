@@ -190,6 +190,24 @@ static void a_disk_that_fills_behind_a_warm_fails_it(void **state)
     test_three_end(&f.three);
 }
 
+/* The simulator has no thread that could wait, so this covers only the paced writeback. */
+static void a_small_file_is_paced_unless_a_commit_needs_it(void **state)
+{
+    static uint8_t bytes[CHUNK];
+    struct fixture f;
+    (void)state;
+    begin(&f, 1, 1000 * SLOW_MS, 1);
+    read_chunks(&f, CACHE, 0, 1);
+    assert_true(replica_contents_behind_is_due(store_at(&f, CACHE), false));
+    test_fill(bytes, sizeof bytes, 8);
+    assert_int_equal(world_edit_put(f.world, CACHE, &f.three.views[CACHE], "g", bytes, sizeof bytes), 0);
+    assert_int_equal(world_view_commit(f.world, CACHE, &f.three.views[CACHE]), 0);
+    assert_false(replica_contents_behind_is_due(store_at(&f, 0), false));
+    restart(&f, CACHE, true);
+    read_chunks(&f, CACHE, 0, 1);
+    test_three_end(&f.three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -199,6 +217,7 @@ int main(void)
         cmocka_unit_test(the_data_of_a_commit_is_never_buffered),
         cmocka_unit_test(power_fails_while_the_disk_is_behind),
         cmocka_unit_test(a_disk_that_fills_behind_a_warm_fails_it),
+        cmocka_unit_test(a_small_file_is_paced_unless_a_commit_needs_it),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

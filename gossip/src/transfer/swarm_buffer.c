@@ -7,7 +7,7 @@
 
 static enum replica_write_mode choose_mode(const struct swarm_fetch *fetch)
 {
-    if (fetch->wants > 0 && !fetch->large->has_reader)
+    if (fetch->wants > 0 && (fetch->large == NULL || !fetch->large->has_reader))
         return REPLICA_WRITE_THROUGH;
     return swarm_space_is_demanded_whole(fetch) ? REPLICA_WRITE_AWAITED : REPLICA_WRITE_BEHIND;
 }
@@ -19,6 +19,11 @@ static enum replica_write_mode update_mode(const struct gossip_swarm *swarm, con
     if (ops != NULL)
         ops->set_mode(swarm->contents, &fetch->content, mode);
     return mode;
+}
+
+void swarm_buffer_begin_small(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    (void)update_mode(swarm, fetch);
 }
 
 /* Of all large contents, without the data of commits. */

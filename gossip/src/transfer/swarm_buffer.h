@@ -12,6 +12,8 @@
 #include "replica/contents_buffer.h"
 #include "transfer/swarm.h"
 
+/* Lets the store pace a content of one chunk, unless a commit or a replica needs it. */
+void swarm_buffer_begin_small(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* Whether the run may be requested now. It may shorten the run. */
 bool swarm_buffer_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
 /* Limits a reader's prefetch window of n chunks. */

@@ -78,6 +78,7 @@ int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
     const int rv = replica_contents_begin(swarm->contents, &fetch->content);
     if (rv != 0 || fetch->large != NULL)
         return rv;
+    swarm_buffer_begin_small(swarm, fetch);
     return reserve(swarm, fetch, REPLICA_CONTENTS_ALL, !swarm_space_is_demanded_whole(fetch), true);
 }
 

@@ -28,7 +28,7 @@ static void set_mode(struct replica_contents *contents, const struct replica_con
 {
     const struct store *store = (void *)contents;
     struct store_file *file = &store->files[store_file_number(id)];
-    if (mode != REPLICA_WRITE_THROUGH && file->buffered == NULL)
+    if (mode != REPLICA_WRITE_THROUGH && file->chunks > 1 && file->buffered == NULL)
         file->buffered = fanout_run_calloc(file->chunks, sizeof *file->buffered);
 }
 

@@ -9,6 +9,7 @@
 #include "backends/bucket/task.h"
 
 #include "backends/bucket/origin.h"
+#include "replica/contents_buffer.h"
 #include "replica/contents_origin.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
@@ -176,6 +177,8 @@ static int write_to_absent(const struct node_bucket_task *task, const struct rep
 {
     struct replica_contents *contents = task->orders->host.contents;
     int rv = replica_contents_begin(contents, content);
+    if (rv == 0 && content->length <= REPLICA_CHUNK_SIZE && contents->ops->buffer != NULL)
+        contents->ops->buffer->set_mode(contents, content, REPLICA_WRITE_BEHIND); /* The store paces it. */
     if (rv == 0)
         rv = write_piece(task, content, piece, bytes, n);
     replica_contents_end(contents, content);

@@ -3,6 +3,7 @@
  * queue, so a commit's writes wait behind little. Further chunks go to the buffer. */
 #include "data/store/store.h"
 
+#include "data/store/store_behind_pack.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
 
@@ -15,6 +16,7 @@
 #define BATCH_MAX    64
 #define YIELD_CHUNKS 4
 #define YIELD_US_MAX 2000000
+#define LONG_WAIT_US (WINDOW_US / QUEUED_PARTS / 4) /* half of a batch on a saturated disk */
 /* Only on a disk with a larger window do arrivals pass the buffered chunks. The writing threads alone could not catch up there. */
 #define PASSING_CHUNKS 128
 /* A write that takes this long has waited for the journal, or for other programs' dirty pages. Arrivals then avoid the
@@ -142,6 +144,64 @@ int store_behind_receive(struct store *store, struct store_item *item, uint32_t 
         pthread_cond_wait(&store->changed, &store->lock);
     }
     return store_write_own(store, item, chunk, data, false);
+}
+
+/* Packs */
+
+static uint64_t count_unwritten(const struct store_behind *behind, uint64_t file)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < behind->dirty_n; i++)
+        n += behind->dirty[(behind->first + i) % STORE_DIRTY_MAX].file == file;
+    REPLICA_LIST_EACH (const struct batch, batch, &behind->batches, link)
+        for (size_t i = 0; i < batch->n; i++)
+            n += batch->chunks[i].file == file;
+    return n;
+}
+
+/* The limit starts low, because the first window is only a guess. Chunks of large contents do not count, because the
+ * buffer keeps the window full of them. */
+static bool is_pack_behind(struct store *store)
+{
+    const struct store_behind *behind = &store->behind;
+    if (!behind->is_running || store->disk->is_single_threaded)
+        return false;
+    measure_disk(store, 0);
+    const uint64_t limit =
+        replica_min(window_chunks(behind), WINDOW_MIN + behind->batches_begun - behind->batches.n);
+    return behind->dirty_n + behind->started_n >= limit &&
+           count_unwritten(behind, store->totals.pack) >= limit;
+}
+
+/* The running sync may finish first, because each of its writes would otherwise wait behind another batch. */
+void store_behind_pack_wait(struct store *store)
+{
+    const struct replica_behind_options *options = &store->behind.options;
+    while (is_pack_behind(store)) {
+        const uint64_t began_us = store_behind_now_us(store);
+        pthread_mutex_unlock(&store->pack_lock);
+        while (is_pack_behind(store)) {
+            assert(store->behind.started_n > 0 || due_batch(&store->behind) > 0);
+            wake_thread(store);
+            pthread_cond_wait(&store->changed, &store->lock);
+        }
+        const uint64_t waited_us = store_behind_now_us(store) - began_us;
+        pthread_mutex_unlock(&store->lock);
+        if (options->yield != NULL && waited_us >= LONG_WAIT_US)
+            options->yield(options->context, YIELD_US_MAX);
+        pthread_mutex_lock(&store->pack_lock);
+        pthread_mutex_lock(&store->lock);
+    }
+}
+
+/* A chunk for which the ring has no room is left to the next sync. */
+void store_behind_pack_note_append(struct store *store, uint64_t pack, uint64_t offset, size_t n)
+{
+    if (offset % REPLICA_CHUNK_SIZE + n < REPLICA_CHUNK_SIZE ||
+        store->behind.dirty_n + store->behind.writing_n >= STORE_DIRTY_MAX)
+        return;
+    store_behind_note_dirty(store, pack, (uint32_t)(offset / REPLICA_CHUNK_SIZE));
+    wake_thread(store);
 }
 
 /* Writeback */

@@ -11,6 +11,9 @@
 #define CAPACITY_SHARE 8      /* The buffer reserves at most this part of the cache, or two chunks. */
 #define SPARE_FACTOR   4
 #define BOTTLENECK_US  500000 /* A shorter backlog may be a pause of a fast disk. */
+#define CONSUMED_SHARE 2      /* Consumed chunks may keep this part of the buffer. */
+#define HEADROOM_SHARE 8      /* The buffer is nearly full if less than this part is free. */
+#define RECENT_SHARE   8      /* Consumed chunks then keep only this part. */
 
 static uint64_t hash_chunk(const struct store_item *item, uint32_t chunk)
 {
@@ -277,11 +280,14 @@ static uint64_t visit_range(struct replica_contents *contents, const struct repl
     return bytes;
 }
 
-/* Readers that wait can take more than their half. The last chunks stay in any case, because they are about to be used. */
+/* Whether a consumed chunk should be dropped. A chunk that a reader waits for is always requested, so unread chunks can
+ * exceed their share, and consumed ones must then make room. The most recent ones stay, because a chunk counts as
+ * consumed as soon as its reader is woken, which is before the reader has copied it. */
 static bool has_excess(const struct store *store)
 {
     const uint64_t limit = limit_of(store) / REPLICA_CHUNK_SIZE;
-    return store->buffer.consumed.n > (store->buffer.used > limit - limit / 8 ? limit / 8 : limit / 2);
+    const bool is_nearly_full = store->buffer.used > limit - limit / HEADROOM_SHARE;
+    return store->buffer.consumed.n > limit / (is_nearly_full ? RECENT_SHARE : CONSUMED_SHARE);
 }
 
 static bool drop_consumed(struct replica_contents *contents, struct replica_chunk_name *ret_chunk)

@@ -3,6 +3,7 @@
  * its mark lets the next start find them. */
 #include "data/store/store.h"
 
+#include "data/store/store_behind_pack.h"
 #include "replica/mutant.h"
 #include "replica/top_piece.h"
 
@@ -39,7 +40,7 @@ static int open_pack(struct store *store)
 
 /* The pack is opened by its name each time, so nothing is ever appended to a file that somebody has removed or
  * linked. */
-static int append(struct store *store, uint64_t pack, const void *data, size_t n)
+static int append(struct store *store, uint64_t pack, const void *data, size_t n, bool is_paced)
 {
     struct replica_disk *disk = store->disk;
     const uint64_t at = store->pack_size, block = at - at % PACK_WRITE_BACK;
@@ -47,7 +48,7 @@ static int append(struct store *store, uint64_t pack, const void *data, size_t n
     if (rv != 0)
         return rv;
     rv = disk->ops->write(disk, handle, data, n, at);
-    if (at + n >= block + PACK_WRITE_BACK)
+    if (!is_paced && at + n >= block + PACK_WRITE_BACK)
         disk->ops->write_back(disk, handle, block, PACK_WRITE_BACK);
     disk->ops->close(disk, handle);
     return rv;
@@ -73,7 +74,8 @@ static int fill_packed(struct store *store, struct store_item *item, struct stor
 }
 
 /* The caller also holds pack_lock. */
-static int put_in_pack(struct store *store, struct store_item *item, const void *data, uint64_t checksum)
+static int put_in_pack(struct store *store, struct store_item *item, const void *data, uint64_t checksum,
+                       bool is_paced)
 {
     const size_t n = (size_t)item->id.length;
     struct store_place place = {.flags = STORE_PACKED | STORE_UNSYNCED | STORE_VERIFIED};
@@ -90,15 +92,18 @@ static int put_in_pack(struct store *store, struct store_item *item, const void 
     place.file = store->totals.pack;
     place.offset = (uint32_t)store->pack_size;
     pthread_mutex_unlock(&store->lock);
-    rv = append(store, place.file, data, n);
+    rv = append(store, place.file, data, n, is_paced);
     pthread_mutex_lock(&store->lock);
     store_space_end_write(store, n);
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DENIED)
         return (rv = store_write_close_pack(store)) != 0 ? rv : place.offset > 0 ? TRY_AGAIN : REPLICA_E_IO;
+    if (rv == 0 && is_paced)
+        store_behind_pack_note_append(store, place.file, place.offset, n);
     return rv != 0 ? rv : fill_packed(store, item, place, checksum);
 }
 
-int store_write_packed(struct store *store, struct store_item *item, const void *data, bool is_new)
+static int write_packed(struct store *store, struct store_item *item, const void *data, bool is_new,
+                        bool is_paced)
 {
     uint64_t checksum;
     int rv;
@@ -108,12 +113,19 @@ int store_write_packed(struct store *store, struct store_item *item, const void 
     rv = is_new ? store_space_check_disk(store, REPLICA_SPACE_CACHE, item->id.length) : 0;
     pthread_mutex_lock(&store->pack_lock);
     pthread_mutex_lock(&store->lock);
+    if (rv == 0 && is_paced)
+        store_behind_pack_wait(store);
     if (rv == 0)
         do
-            rv = put_in_pack(store, item, data, checksum);
+            rv = put_in_pack(store, item, data, checksum, is_paced);
         while (rv == TRY_AGAIN);
     pthread_mutex_unlock(&store->pack_lock);
     return rv;
+}
+
+int store_write_packed(struct store *store, struct store_item *item, const void *data, bool is_new)
+{
+    return write_packed(store, item, data, is_new, false);
 }
 
 /* Own files */
@@ -266,7 +278,8 @@ int store_write_own(struct store *store, struct store_item *item, uint32_t chunk
 
 int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
 {
-    return item->id.length <= REPLICA_CHUNK_SIZE ? store_write_packed(store, item, data, true)
+    const bool is_paced = store->behind.is_running && item->mode != REPLICA_WRITE_THROUGH;
+    return item->id.length <= REPLICA_CHUNK_SIZE ? write_packed(store, item, data, true, is_paced)
                                                  : store_behind_receive(store, item, chunk, data);
 }
 

@@ -6,6 +6,8 @@
 #include "replica/contents_unproven.h"
 #include "replica/contents_wipe.h"
 
+#include <sched.h>
+
 #define CHUNK  REPLICA_CHUNK_SIZE
 #define CHUNKS 8
 #define DIRECT 2 /* chunks in the smallest window */
@@ -283,6 +285,72 @@ static void threads_share_a_buffer_that_is_mostly_full(void **state)
     teardown(&files);
 }
 
+/* Contents of one chunk */
+
+#define HALF (CHUNK / 2)
+
+static atomic_uint small_written;
+
+static int write_small(uint32_t i, enum replica_write_mode mode)
+{
+    struct replica_content_id small;
+    replica_merkle_content(bytes + i, HALF, &small);
+    const int rv = replica_contents_begin(contents, &small);
+    contents->ops->buffer->set_mode(contents, &small, mode);
+    return rv != 0 ? rv
+                   : replica_contents_write(contents, &small, (struct replica_piece){REPLICA_PIECE_CHUNK, 0},
+                                            bytes + i, HALF);
+}
+
+static void *receive_small(void *context)
+{
+    for (; small_written < 2 * CHUNKS; small_written++)
+        unexpected += write_small(small_written, REPLICA_WRITE_BEHIND) != 0;
+    return context;
+}
+
+/* The sync gives the receiver time to exceed the number. */
+static void expect_small_written(unsigned n)
+{
+    while (small_written < n)
+        sched_yield();
+    assert_int_equal(replica_contents_sync(contents), 0);
+    assert_int_equal(small_written, n);
+}
+
+static void small_contents_wait_for_the_disk_and_commits_pass_them(void **state)
+{
+    pthread_t receiver;
+    struct replica_written written;
+    void *files;
+    close_store(state);
+    setup(&files);
+    contents = ((struct fixture *)files)->contents;
+    start(2, 0);
+    assert_int_equal(pthread_create(&receiver, NULL, receive_small, NULL), 0);
+    expect_small_written(2 * DIRECT);
+    for (uint32_t i = 0; i < 4; i++)
+        assert_int_equal(write_small(100 + i, REPLICA_WRITE_THROUGH), 0);
+    expect_small_written(2 * DIRECT);
+    (void)replica_contents_behind_work(contents, &written);
+    expect_small_written(2 * DIRECT + 2);
+    replica_contents_behind_stop(contents);
+    pthread_join(receiver, NULL);
+    assert_int_equal(unexpected, 0);
+    teardown(&files);
+}
+
+static void a_failed_writeback_of_a_pack_fails_the_next_sync(void **state)
+{
+    (void)state;
+    for (uint32_t i = 0; i < 2; i++)
+        assert_int_equal(write_small(i, REPLICA_WRITE_BEHIND), 0);
+    assert_true(replica_contents_behind_is_due(contents, false));
+    replica_disk_memory_fail(memory_contents_disk(contents), 2 /* opens */, 1, REPLICA_E_IO);
+    drain();
+    assert_int_equal(replica_contents_sync(contents), REPLICA_E_IO);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_store, close_store)
 
 int main(void)
@@ -298,6 +366,8 @@ int main(void)
         TEST(a_failed_writeback_fails_the_next_sync),
         TEST(after_a_failed_write_arrivals_get_the_error),
         cmocka_unit_test_setup(threads_share_a_buffer_that_is_mostly_full, open_store),
+        cmocka_unit_test_setup(small_contents_wait_for_the_disk_and_commits_pass_them, open_store),
+        TEST(a_failed_writeback_of_a_pack_fails_the_next_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

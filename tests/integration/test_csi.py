@@ -138,6 +138,11 @@ class Driver(unittest.TestCase):
         self.assertTrue(self.described(self.publish(shared="true", uid="8"))["shared"])
         self.assertEqual(self.described(self.publish(mode=MANY_WRITERS, cacheTime="1s"))["cache_time_ms"], 1000)
 
+    def test_a_mount_that_cannot_preload_says_so(self):
+        target = self.publish(preload="true")
+        self.assertFalse(self.described(target)["preload"])
+        wait_for("the warning", lambda: b"preload_skipped" in read(self.machine.directory, "csi.log"))
+
     def test_attributes_choose_the_version_the_directory_and_the_owner(self):
         self.voter.cli("put", self.volume, "-", "/a:ro/f", input=b"one")
         self.voter.cli("tag", self.volume, "stable")

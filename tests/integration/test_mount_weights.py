@@ -6,11 +6,13 @@ import fcntl
 import json
 import mmap
 import os
+import pathlib
 import random
 import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import unittest
 import unittest.mock
 
@@ -18,6 +20,7 @@ import remora
 from restarts import KERNEL
 from test_mount import FUSE, mounted
 from test_mount_waits import paused, read
+from test_previous import PREVIOUS
 
 MIB = 1 << 20
 LARGE = 16 * MIB
@@ -47,9 +50,9 @@ class Case(unittest.TestCase):
         cls.voter.cli("tag", "v", "live")
         cls.caches = 0
 
-    def mount(self, *options, volume="v@live", settings=()):
+    def mount(self, *options, volume="v@live", settings=(), prefix=()):
         type(self).caches += 1
-        self.cache = self.cluster.add(f"cache{self.caches}", *settings).start()
+        self.cache = self.cluster.add(f"cache{self.caches}", *settings).start(prefix=list(prefix))
         self.addCleanup(shutil.rmtree, self.cache.data)
         self.addCleanup(self.cache.kill)
         self.cache.wait_cluster()
@@ -75,7 +78,9 @@ class Case(unittest.TestCase):
 
 
 @needs_passthrough
-class Passthrough(Case):
+class Deploys(Case):
+    """It has its own cluster, because `tag --wait` would wait for the nodes that other tests have killed."""
+
     def test_in_a_followed_tag_a_large_file_has_passthrough_and_a_smaller_one_grows(self):
         def deploy(tail):
             for name, data in files.items():
@@ -97,6 +102,9 @@ class Passthrough(Case):
         self.assertFalse(os.path.sameopenfile(large.fileno(), self.open("large").fileno()))
         self.assertTrue(read(f"{self.top}/large") == files["large"] + b"more")
 
+
+@needs_passthrough
+class Passthrough(Case):
     def test_later_opens_have_passthrough_beside_a_cold_descriptor(self):
         self.mount("--follow")
         data, pairs = self.data["table"], []
@@ -181,6 +189,13 @@ class Passthrough(Case):
             self.assertEqual(cached_pages(file.fileno()) == 0, bypasses)
             self.assertFalse(self.has_passthrough(file, self.data[name]))
 
+    def test_a_program_in_another_pid_namespace_reads_through_the_page_cache(self):
+        """The node cannot see its signals, so a harmless one would end a stalled direct read with EINTR."""
+        self.mount(prefix=["unshare", "--pid", "--fork", "--kill-child"])
+        file = self.open(SHARDS[0])
+        self.assertTrue(file.read() == self.data[SHARDS[0]])
+        self.assertGreater(cached_pages(file.fileno()), 0)
+
 
 class Preload(Case):
     @contextlib.contextmanager
@@ -218,6 +233,41 @@ class Preload(Case):
         remora.wait_for("the warning", lambda: "preload_skipped" in self.cache.tail())
         self.assertRegex(self.cache.tail(), f"preload_skipped .*{SHARDS[0]}.*--cache-size")
         self.assertTrue([file.read() for file in files] == [self.data[name] for name in SHARDS])
+
+    def test_shards_count_however_far_apart_their_names_are(self):
+        self.voter.cli("volume", "create", "long")
+        with tempfile.TemporaryDirectory() as source:
+            for name, data in {**self.data, **{f"model-1.{i}": b"" for i in range(600)}}.items():
+                pathlib.Path(source, name).write_bytes(data)
+            self.voter.cli("put", "long", ".", "/", cwd=source)
+        self.mount("--preload", "--read-only", volume="long", settings=("--cache-size", "64M"))
+        os.listdir(self.top)
+        self.open(SHARDS[0])
+        self.assertFalse(self.is_local(SHARDS[0]))
+
+    def test_a_shared_shard_prefetches_the_directory_and_version_that_was_opened(self):
+        self.voter.cli("volume", "create", "steps")
+        for path, shard in ("a/part-0", 0), ("a/part-1", 1), ("b/part-0", 0), ("b/part-1", 2):
+            self.voter.cli("put", "steps", "-", path, input=self.data[SHARDS[shard]])
+        self.voter.cli("tag", "steps", "live")
+        self.voter.cli("put", "-f", "steps", "-", "b/part-1", input=self.data[SHARDS[3]])
+        self.mount("--preload", volume="steps@live")
+        os.stat(f"{self.top}/a/part-0")
+        self.open("b/part-0")
+        remora.wait_for("the next shard", lambda: self.is_local(SHARDS[2]))
+        self.assertEqual(list(map(self.is_local, SHARDS)), [True, False, True, False])
+
+    def test_an_older_node_refuses_the_option(self):
+        if PREVIOUS is None:
+            self.skipTest("needs the previous release: sh tests/run.sh older")
+        old = self.cluster.add("old")
+        old.program = PREVIOUS
+        self.addCleanup(old.kill)
+        old.start().wait_cluster()
+        old.program = remora.REMORA
+        path = os.path.join(self.cluster.directory, "refused")
+        for command in ["mount", "v@live", path, "--preload"], ["run", "-v", f"v@live:{path}:preload", "true"]:
+            self.assertIn(b"too old for mounts that preload", old.cli(*command, check=None).stderr)
 
     def test_a_signal_ends_the_wait(self):
         self.mount("--preload")

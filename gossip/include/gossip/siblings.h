@@ -10,12 +10,7 @@ struct replica_path gossip_siblings_name(const struct replica_map *map,
                                          const struct replica_content_id *content, bool is_unique,
                                          char text[REPLICA_PATH_MAX + 1]);
 
-struct gossip_peer;
-struct gossip_swarm_sibling;
-/* Lists up to `max` large files of the content's directory, in the order of their names. The list includes the content, unless it
- * is empty. */
-size_t gossip_siblings_list(const struct gossip_peer *peer, const struct replica_id *volume,
-                            const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
-                            size_t max);
+/* A hash that is equal for names that differ only in their digits. */
+uint64_t gossip_siblings_pattern(struct replica_path name);
 
 #endif

@@ -51,7 +51,7 @@ struct listing {
     size_t n, max;
 };
 
-static uint64_t pattern_of(struct replica_path name)
+uint64_t gossip_siblings_pattern(struct replica_path name)
 {
     uint64_t hash = 0;
     for (size_t i = 0; i < name.size; i++)
@@ -68,7 +68,8 @@ static int add_entry(void *context, struct replica_path name, const struct repli
         blob->content.length <= GOSSIP_SWARM_SMALL_MAX)
         return 0;
     listing->has_content |= replica_content_id_equal(&blob->content, listing->content);
-    listing->siblings[listing->n++] = (struct gossip_swarm_sibling){blob->content, pattern_of(name)};
+    listing->siblings[listing->n++] =
+        (struct gossip_swarm_sibling){blob->content, gossip_siblings_pattern(name)};
     return listing->n == listing->max;
 }
 
@@ -83,11 +84,11 @@ static bool list(const struct replica_map *map, struct replica_path directory, s
 
 /* Any of several names will do, because nothing is prefetched until a second file of its directory is read. A long directory
  * is listed from the content on. */
-size_t gossip_siblings_list(const struct gossip_peer *peer, const struct replica_id *volume,
-                            const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
-                            size_t max)
+size_t peer_siblings_of(void *context, const struct replica_id *volume,
+                        const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
+                        size_t max)
 {
-    const struct replica_map map = gossip_partial_map_of(peer, volume, content);
+    const struct replica_map map = gossip_partial_map_of(context, volume, content);
     struct listing listing = {.content = content, .siblings = ret, .max = max};
     struct replica_path path, directory, name;
     char text[REPLICA_PATH_MAX + 1];
@@ -98,14 +99,7 @@ size_t gossip_siblings_list(const struct gossip_peer *peer, const struct replica
         return 0;
     if (listing.has_content)
         return listing.n;
-    ret[0] = (struct gossip_swarm_sibling){*content, pattern_of(name)};
+    ret[0] = (struct gossip_swarm_sibling){*content, gossip_siblings_pattern(name)};
     listing.n = 1;
     return list(&map, directory, name, &listing) ? listing.n : 0;
-}
-
-size_t peer_siblings_of(void *context, const struct replica_id *volume,
-                        const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
-                        size_t max)
-{
-    return gossip_siblings_list(context, volume, content, ret, max);
 }

@@ -642,6 +642,8 @@ class Volume:
             raise Conflict("the node is too old for mounts that verify; upgrade it")
         if shared and not call(self._socket, "mount.list").get("can_share"):
             raise Conflict("the node is too old for shared mounts; upgrade it")
+        if preload and not call(self._socket, "mount.list").get("can_preload"):
+            raise Conflict("the node is too old for mounts that preload; upgrade it")
         waiting = {} if timeout is None else {"read_timeout_ms": _read_timeout_ms(self._socket, timeout)}
         sharing = {"shared": shared, "cache_time_ms": _cache_time_ms(self._socket, cache_time)}
         os.makedirs(path, exist_ok=True)

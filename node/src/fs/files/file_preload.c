@@ -4,15 +4,13 @@
 #include "fs/files/file_source.h"
 #include "fs/files/files_internal.h"
 #include "fs/files/prefetch.h"
-#include "gossip/siblings.h"
 #include "platform/process/log.h"
 #include "replica/contents_buffer.h"
 #include "replica/error.h"
 
 #include <stdlib.h>
 
-#define SIBLINGS_MAX 256
-#define AHEAD_MAX    32 /* shards in flight for all programs; further ones wait for their open */
+#define AHEAD_MAX 32 /* shards in flight for all programs; further ones wait for their open */
 /* A disk that lags behind the network is still awaited if it is as fast as a mapped read without passthrough, or if it takes all
  * shards in a brief time. */
 #define FAST_DISK_RATE 1000000000 /* bytes per second */
@@ -20,6 +18,7 @@
 #define LOG_AGAIN_MS   60000
 
 static const char TOO_LARGE[] = "the file and its other shards do not fit into the cache; raise --cache-size";
+static const char TOO_MANY[] = "the directory has too many similar names; run `remora warm` in advance";
 static const char NO_SPACE[] = "the cache has no space for the file; close or unpin other files";
 static const char SLOW_DISK[] = "the disk is slower than the network; run `remora warm` in advance";
 
@@ -29,27 +28,6 @@ struct shard {
     struct replica_content_id content;
     uint64_t request, model_bytes;
 };
-
-/* Sets preloading->next, and returns the size of all shards. */
-static uint64_t find_shards(struct node_file_preloading *preloading, const struct replica_content_id *content)
-{
-    const struct node_file *file = preloading->file;
-    struct gossip_swarm_sibling siblings[SIBLINGS_MAX];
-    const size_t n = gossip_siblings_list(node_get_peer(file->files->node), &file->origin.volume, content,
-                                          siblings, SIBLINGS_MAX);
-    uint64_t bytes = content->length;
-    size_t at = 0;
-    while (at < n && !replica_content_id_equal(&siblings[at].content, content))
-        at++;
-    for (size_t i = 0; i < n && at < n; i++) {
-        if (i == at || siblings[i].pattern != siblings[at].pattern)
-            continue;
-        bytes += siblings[i].content.length;
-        if (i > at && preloading->next_n < NODE_FILE_PRELOAD_AHEAD)
-            preloading->next[preloading->next_n++] = siblings[i].content;
-    }
-    return bytes;
-}
 
 static bool is_disk_slow(const struct node_files *files, uint64_t model_bytes)
 {
@@ -123,6 +101,7 @@ static bool falls_back(const struct node_file_preloading *preloading, bool lacks
 {
     const struct node_files *files = preloading->file->files;
     const char *cause = preloading->model_bytes > prefetch_capacity(files->node) ? TOO_LARGE
+                        : preloading->shards.are_too_many                        ? TOO_MANY
                         : is_disk_slow(files, preloading->model_bytes)           ? SLOW_DISK
                         : lacks_space                                            ? NO_SPACE
                                                                                  : NULL;
@@ -131,13 +110,15 @@ static bool falls_back(const struct node_file_preloading *preloading, bool lacks
     return cause != NULL;
 }
 
+/* The next shards start only now. The swarm does not rank whole fetches by demand, so they would take bandwidth from the file that
+ * the program waits for. From the second shard on, the following one is already in flight during the wait. */
 static void on_fetched(struct node_file_fetching *fetching, int code)
 {
     struct node_file_preloading *preloading = fetching->context;
     if (code == REPLICA_E_NOSPACE)
         log_fallback(preloading->file, NO_SPACE);
-    for (size_t i = 0; code == 0 && i < preloading->next_n; i++)
-        prefetch_shard(preloading->file, &preloading->next[i], preloading->model_bytes);
+    for (size_t i = 0; code == 0 && i < preloading->shards.next_n; i++)
+        prefetch_shard(preloading->file, &preloading->shards.next[i], preloading->model_bytes);
     preloading->done(preloading->context);
 }
 
@@ -162,7 +143,8 @@ static void begin_preload(void *context)
                                                        .done = on_fetched,
                                                        .is_abandoned = gives_up,
                                                        .context = preloading};
-    preloading->model_bytes = files_content(file, &content) ? find_shards(preloading, &content) : UINT64_MAX;
+    preloading->model_bytes =
+        files_content(file, &content) ? content.length + preloading->shards.bytes : UINT64_MAX;
     if (falls_back(preloading, false))
         preloading->done(preloading->context);
     else if (!preloading->needs_descriptor && node_file_source_is_local(file))

@@ -10,9 +10,18 @@
 
 #define NODE_FILE_PRELOAD_AHEAD 2 /* shards; the second one keeps the link busy while the first one ends */
 
+/* The other shards of a file. */
+struct node_file_shards {
+    uint64_t bytes;
+    bool are_too_many; /* Not all of them were counted. */
+    struct replica_content_id next[NODE_FILE_PRELOAD_AHEAD];
+    size_t next_n;
+};
+
 /* Starts zeroed, apart from the caller's fields. It is borrowed until node_file_preload_end, and its file until `done`. */
 struct node_file_preloading {
     struct node_file *file;
+    struct node_file_shards shards;
     bool needs_descriptor;               /* The file is made ready for node_file_read_fd. */
     void (*done)(void *context);         /* Called once, on the loop. */
     bool (*is_abandoned)(void *context); /* Polled on the loop. */
@@ -20,8 +29,6 @@ struct node_file_preloading {
     /* private */
     struct node_post post;
     struct node_file_fetching fetching;
-    struct replica_content_id next[NODE_FILE_PRELOAD_AHEAD];
-    size_t next_n;
     uint64_t model_bytes; /* of all shards */
 };
 

@@ -413,6 +413,7 @@ void api_mount_list(struct api_call *call)
     api_pack_bool(&call->result, "can_verify", true);
     api_pack_bool(&call->result, "can_share", true);
     api_pack_bool(&call->result, "can_cache", true);
+    api_pack_bool(&call->result, "can_preload", true);
     api_pack_page(&call->result, "mounts", &call->page);
     api_call_reply(call);
 }

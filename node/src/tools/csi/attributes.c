@@ -270,8 +270,6 @@ static enum csi_status apply_access(struct csi_call *call, const Csi__PublishReq
         attributes->shared = mode == MODE_MANY_WRITERS;
     if (mount_words_check_cache_time(attributes->cache_time_ms, attributes->shared, message) != 0)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "%s", message);
-    attributes->preloads &=
-        attributes->read_only && !attributes->shared; /* Other pods may write the claim. */
     if (group[0] == '\0')
         return CSI_OK;
     if (!read_id(group, &gid))

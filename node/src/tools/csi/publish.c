@@ -12,6 +12,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+static bool preloads(const struct csi_attributes *attributes)
+{
+    return attributes->preloads && attributes->read_only && !attributes->shared;
+}
+
 static enum csi_status serve_descriptor(struct csi_call *call, const char *path,
                                         const struct csi_attributes *attributes, int fuse)
 {
@@ -24,7 +29,7 @@ static enum csi_status serve_descriptor(struct csi_call *call, const char *path,
                field_text("commit", attributes->manual ? "manual" : "auto"),
                field_text("follow", mount_words_follow_name(attributes->follow)),
                field_bool("shared", attributes->shared), field_bool("verify", attributes->verifies),
-               field_bool("preload", attributes->preloads),
+               field_bool("preload", preloads(attributes)),
                field_uint("read_timeout_ms", attributes->timeout_ms),
                field_uint("cache_time_ms", attributes->cache_time_ms),
                field_bool("group_writes", attributes->group_writes), field_bool("idmap", true),
@@ -62,6 +67,16 @@ static enum csi_status join_or_mount(struct csi_call *call, const Csi__PublishRe
     return status;
 }
 
+/* Other pods may write a claim that has the attribute, so their mounts are not refused. */
+static void warn_of_preload(const struct csi_target *target, const struct csi_attributes *attributes)
+{
+    char message[MOUNT_WORDS_MESSAGE_MAX];
+    if (mount_words_check_preload(attributes->preloads, attributes->read_only, attributes->shared, message) !=
+        0)
+        node_log(NODE_LOG_WARNING, "preload_skipped", "volume=%s path=\"%s\" text=\"%s\"",
+                 attributes->word.volume, target->path, message);
+}
+
 static enum csi_status make_mount(struct csi_call *call, const Csi__PublishRequest *request,
                                   const struct csi_target *target, const struct csi_attributes *attributes)
 {
@@ -73,6 +88,7 @@ static enum csi_status make_mount(struct csi_call *call, const Csi__PublishReque
                              strerror(errno));
     status = join_or_mount(call, request, target, attributes);
     if (status == CSI_OK) {
+        warn_of_preload(target, attributes);
         node_log(NODE_LOG_INFO, "csi_published", "path=\"%s\" volume=%s", target->path,
                  attributes->word.volume);
         return CSI_OK;
@@ -187,6 +203,10 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
     if (attributes->cache_time_ms != 0 && !cli_value_bool(call->answer, "can_cache"))
         return csi_call_fail(call, CSI_FAILED_PRECONDITION,
                              "the cache node of %s is too old for cacheTime; upgrade it",
+                             call->options->machine);
+    if (preloads(attributes) && !cli_value_bool(call->answer, "can_preload"))
+        return csi_call_fail(call, CSI_FAILED_PRECONDITION,
+                             "the cache node of %s is too old for preload; upgrade it",
                              call->options->machine);
     if (attributes->url != NULL)
         status = resolve_url(call, request, attributes);

@@ -3,6 +3,7 @@
 #include "fs/files/file_preload.h"
 #include "fs/files/file_source.h"
 #include "fs/mount/calls/opened.h"
+#include "fs/mount/calls/shards.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/session.h"
 
@@ -14,9 +15,11 @@
 static const char *const MODEL_FILES[] = {
     "*.safetensors", "*.gguf", "*.pt", "*.pth", "*.ckpt", "*.distcp", "*pytorch_model*.bin"};
 
-/* Each mmap of a direct descriptor drops the inode's pages (fuse_file_mmap in fs/fuse/file.c), so only a sole open gets one. */
-bool mount_weights_bypass_cache(struct node_mount *mount, struct mount_inode *inode)
+/* Each mmap of a direct descriptor drops the inode's pages (fuse_file_mmap in fs/fuse/file.c), so only a sole open gets one.
+ * A direct read waits for its request, so the node must be able to tell a fatal signal from a harmless one. */
+bool mount_weights_bypass_cache(fuse_req_t req, struct mount_inode *inode)
 {
+    struct node_mount *mount = fuse_req_userdata(req);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
     if (!mount->options.read_only || mount->options.shared || mount->options.verifies)
@@ -31,7 +34,7 @@ bool mount_weights_bypass_cache(struct node_mount *mount, struct mount_inode *in
         return false;
     for (size_t i = 0; i < sizeof MODEL_FILES / sizeof MODEL_FILES[0]; i++)
         if (fnmatch(MODEL_FILES[i], path.text, 0) == 0)
-            return true;
+            return mount_interrupt_sees_signals(req);
     return false;
 }
 
@@ -97,6 +100,7 @@ bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t i
         return false;
     *open = (struct waiting_open){.job = {.run = run_reply, .done = free_open},
                                   .preloading = {.file = inode->file,
+                                                 .shards = mount_shards_find(mount, inode),
                                                  .needs_descriptor = atomic_load(&mount->passes),
                                                  .done = on_preloaded,
                                                  .is_abandoned = is_abandoned,

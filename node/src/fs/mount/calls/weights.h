@@ -12,6 +12,6 @@
 bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t id,
                            const struct fuse_file_info *info);
 /* Whether an open without passthrough gets FOPEN_DIRECT_IO. */
-bool mount_weights_bypass_cache(struct node_mount *mount, struct mount_inode *inode);
+bool mount_weights_bypass_cache(fuse_req_t req, struct mount_inode *inode);
 
 #endif

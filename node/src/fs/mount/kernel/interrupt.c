@@ -45,6 +45,22 @@ static const char *value_of(const char *line, const char *key)
     return strncmp(line, key, n) == 0 ? line + n + strspn(line + n, " \t") : NULL;
 }
 
+static FILE *open_status(pid_t thread)
+{
+    char path[32];
+    snprintf(path, sizeof path, "/proc/%d/status", (int)thread);
+    return fopen(path, "re");
+}
+
+bool mount_interrupt_sees_signals(fuse_req_t req)
+{
+    FILE *status = open_status(fuse_req_ctx(req)->pid);
+    if (status == NULL)
+        return false;
+    fclose(status);
+    return true;
+}
+
 /* The id is that of the PID namespace in which the mount was made, and 0 for a thread outside it. If the node runs in
  * another namespace, the id may name an unrelated thread; the thread of an interrupted request is in state D, or
  * briefly in state R. */
@@ -53,9 +69,7 @@ static bool read_signals(pid_t thread, struct signals *ret_signals)
     uint64_t pending = 0, masked = 0, caught = 0;
     bool waits = false;
     char line[256];
-    FILE *status;
-    snprintf(line, sizeof line, "/proc/%d/status", (int)thread);
-    status = fopen(line, "re");
+    FILE *status = open_status(thread);
     if (status == NULL)
         return false;
     while (fgets(line, sizeof line, status) != NULL) {

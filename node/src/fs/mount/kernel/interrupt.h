@@ -14,6 +14,8 @@ struct mount_interrupt {
     uint64_t since_ms; /* When the kernel's interrupt was first seen; 0: not yet. */
 };
 
+/* Any thread. Whether the request's thread is in the node's /proc. */
+bool mount_interrupt_sees_signals(fuse_req_t req);
 /* Returns true if the request, which has no reply yet, must end with EINTR. */
 bool mount_interrupt_poll(struct mount_interrupt *interrupt, fuse_req_t req);
 

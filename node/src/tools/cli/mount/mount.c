@@ -85,11 +85,11 @@ bool cli_mount_warn(const struct cli_value *result)
     return text[0] != '\0';
 }
 
-int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares, bool caches)
+int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares, bool caches, bool preloads)
 {
     struct cli_value *result = NULL;
     int code;
-    if (!follows && !verifies && !shares)
+    if (!follows && !verifies && !shares && !preloads)
         return 0;
     code = cli_call_method(cli, "mount.list", NULL, &result);
     if (code == 0 && follows && !cli_value_bool(result, "can_follow"))
@@ -100,6 +100,8 @@ int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares,
         code = cli_fail(CLI_REFUSED, "the node is too old for shared mounts; upgrade it");
     if (code == 0 && caches && !cli_value_bool(result, "can_cache"))
         code = cli_fail(CLI_REFUSED, "the node is too old for mounts with a cache time; upgrade it");
+    if (code == 0 && preloads && !cli_value_bool(result, "can_preload"))
+        code = cli_fail(CLI_REFUSED, "the node is too old for mounts that preload; upgrade it");
     cli_value_destroy(&result);
     return code;
 }
@@ -351,8 +353,9 @@ int cli_verb_mount(struct cli *cli)
     if (code == 0)
         code = cli_connect(cli);
     if (code == 0)
-        code = cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"),
-                                 cli_flag(cli, "shared"), target.cache_time_ms != 0);
+        code =
+            cli_mount_require(cli, target.follow != NODE_MOUNT_FOLLOW_OFF, cli_flag(cli, "verify"),
+                              cli_flag(cli, "shared"), target.cache_time_ms != 0, cli_flag(cli, "preload"));
     if (code == 0)
         code = make_directory(cli, &target);
     if (code == 0)

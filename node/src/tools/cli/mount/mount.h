@@ -17,6 +17,6 @@ bool cli_mount_warn(const struct cli_value *result);
  * one. Returns the exit code. */
 int cli_mount_fail_denied(struct cli *cli, const char *volume, const char *advice);
 /* Fails if the node is too old for these options, which it would ignore. Returns 0 or an exit code. */
-int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares, bool caches);
+int cli_mount_require(struct cli *cli, bool follows, bool verifies, bool shares, bool caches, bool preloads);
 
 #endif

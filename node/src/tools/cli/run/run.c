@@ -125,7 +125,7 @@ static int open_place(struct run *run, size_t at)
                      (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0u);
     int error =
         cli_mount_require(run->cli, place->words.follow != NODE_MOUNT_FOLLOW_OFF, place->words.verifies,
-                          place->words.shared, place->words.cache_time_ms != 0);
+                          place->words.shared, place->words.cache_time_ms != 0, place->words.preloads);
     if (error != 0)
         return error;
     label_place(run, at);

@@ -41,10 +41,10 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_LIFETIMES   (1u << 3)
 #define GOSSIP_FEATURE_BATCHES     (1u << 4) /* Transfers share messages and turns. No volume records it. */
 #define GOSSIP_FEATURE_SLICES      (1u << 5) /* A voter gives slices: replica/slice.h. No volume records it. */
-#define GOSSIP_FEATURE_APPENDS     (1u << 6) /* locations with a prefix: replica/extent.h */
-#define GOSSIP_FEATURE_BUNDLES     (1u << 7) /* lean replicas, and images through the swarm */
-#define GOSSIP_FEATURE_SHARED_TAGS (1u << 8) /* replica/tag_store.h */
-#define GOSSIP_FEATURE_DISPOSAL    (1u << 9) /* Deleted volumes can expire early, and erase their objects. */
+#define GOSSIP_FEATURE_APPENDS     (1u << 6)  /* locations with a prefix: replica/extent.h */
+#define GOSSIP_FEATURE_BUNDLES     (1u << 7)  /* lean replicas, and images through the swarm */
+#define GOSSIP_FEATURE_SHARED_TAGS (1u << 8)  /* replica/tag_store.h */
+#define GOSSIP_FEATURE_DISPOSAL    (1u << 9)  /* Deleted volumes can expire early, and erase their objects. */
 #define GOSSIP_FEATURE_ORIGINS     (1u << 10) /* gossip/origin.h */
 /* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)

@@ -49,7 +49,7 @@ struct bucket_download {
     bucket_done_fn *done;
     void *context;
     struct replica_buffer
-        prefix; /* what has arrived of the prefix of the only extent; the caller closes it */
+        prefix;         /* what has arrived of the prefix of the only extent; the caller closes it */
     uint32_t throttles; /* that its results have reported */
     /* Private: */
     uint32_t part;    /* of that prefix: the next one */

@@ -94,11 +94,11 @@ enum swarm_race { SWARM_RACE_OFF, SWARM_RACE_TRIAL, SWARM_RACE_ON };
 struct swarm_import_pace {
     struct request_window window; /* ranges and blocks that may be in flight */
     uint32_t importers;           /* of this zone beside this node, in the fetches that were planned lately */
-    uint32_t job_ms;      /* what a download takes, smoothed; 0: not known */
-    uint64_t arrival_ms;  /* when the bucket last delivered anything */
-    uint64_t received_ms; /* when any source did */
-    uint64_t shared_ms;   /* when `importers` was last confirmed */
-    uint64_t due_chunks;  /* This node's next share is due once peers have delivered so many chunks in all. */
+    uint32_t job_ms;              /* what a download takes, smoothed; 0: not known */
+    uint64_t arrival_ms;          /* when the bucket last delivered anything */
+    uint64_t received_ms;         /* when any source did */
+    uint64_t shared_ms;           /* when `importers` was last confirmed */
+    uint64_t due_chunks; /* This node's next share is due once peers have delivered so many chunks in all. */
     /* Whether the bucket is used beside peers that have the data */
     enum swarm_race race;
     uint64_t period_ms,

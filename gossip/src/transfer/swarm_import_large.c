@@ -30,7 +30,7 @@ struct plan {
     enum reliance reliance;
     struct bucket_lease_request request;
     uint32_t highest; /* No candidate is above this slot. */
-    uint32_t quota;  /* the most units to lease */
+    uint32_t quota;   /* the most units to lease */
     uint32_t relied; /* bit i: the i-th holder does not import, and has a wanted chunk that no importer has */
 };
 

@@ -14,7 +14,7 @@
 /* What an origin adds to a fetch. The fetch frees it. */
 struct swarm_origin {
     struct replica_origin_object object;
-    int relay_code; /* why a voter could not read the object for this node; 0: none has failed */
+    int relay_code;    /* why a voter could not read the object for this node; 0: none has failed */
     bool is_confirmed; /* The last failure is that of a voter, which may be this node. */
 };
 

@@ -57,8 +57,8 @@ struct replica_contents_totals {
 
 /* How far a PARTIAL content has come, in bytes. */
 struct replica_contents_part {
-    uint64_t present; /* holes included */
-    uint64_t claimed; /* its stored chunks and its reservation */
+    uint64_t present;  /* holes included */
+    uint64_t claimed;  /* its stored chunks and its reservation */
     uint64_t buffered; /* chunks that are only in memory; they are claimed, but not present */
 };
 

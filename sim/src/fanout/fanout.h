@@ -25,12 +25,12 @@ struct fanout_costs {
     uint32_t encode;   /* Read a chunk and its base, and encode the difference. */
     uint32_t rebuild;  /* Read the base, decode, hash and write. */
     /* Milliseconds per GiB that is read through a mount. */
-    uint32_t mount;    /* The mount's threads answer the kernel. */
-    uint32_t read;     /* The program reads through FUSE. */
-    uint32_t local;    /* The program reads with passthrough, which costs the mount nothing. */
-                       /* Microseconds, on the single threads. */
-    uint32_t loop;     /* For each event of the swarm, and for each message or upload that results from it. */
-    uint32_t part;     /* On the loop, for each further message in a batch, at each end. */
+    uint32_t mount; /* The mount's threads answer the kernel. */
+    uint32_t read;  /* The program reads through FUSE. */
+    uint32_t local; /* The program reads with passthrough, which costs the mount nothing. */
+                    /* Microseconds, on the single threads. */
+    uint32_t loop;  /* For each event of the swarm, and for each message or upload that results from it. */
+    uint32_t part;  /* On the loop, for each further message in a batch, at each end. */
     uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */
 };
 extern const struct fanout_costs FANOUT_COSTS_MEASURED;
@@ -58,15 +58,15 @@ struct fanout_options {
     uint32_t tensor; /* Chunks of a tensor. */
     bool same_order; /* All nodes read the tensors in the same order. */
     bool headers;    /* Readers begin with the first chunk of each file. */
-    uint64_t read_rate; /* Bytes per second at which a reader consumes data; 0: the rate of its link. */
-    bool mounted;       /* Readers pay the costs of a mount. */
+    uint64_t read_rate;    /* Bytes per second at which a reader consumes data; 0: the rate of its link. */
+    bool mounted;          /* Readers pay the costs of a mount. */
     uint32_t read_threads; /* They share these costs. */
-    bool bucket;    /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
-    uint64_t request_rate; /* Bytes per second of one request to the bucket; 0: unlimited. */
-    uint32_t request_ms;   /* Until its first byte. */
-    uint32_t requests;     /* As --bucket-requests. */
-    uint32_t files; /* Contents that `size` is split into; each needs at least two chunks. */
-    bool fast_seed; /* The seed's link is as fast as all others together. */
+    bool bucket; /* The data is only in a bucket, which has the seed's link. The seed tracks the leases. */
+    uint64_t request_rate;    /* Bytes per second of one request to the bucket; 0: unlimited. */
+    uint32_t request_ms;      /* Until its first byte. */
+    uint32_t requests;        /* As --bucket-requests. */
+    uint32_t files;           /* Contents that `size` is split into; each needs at least two chunks. */
+    bool fast_seed;           /* The seed's link is as fast as all others together. */
     uint64_t zone_rate;       /* Bytes per second of a zone's link to the others; 0: use `between`. */
     uint32_t zone_latency_us; /* One way between zones; 0: the same as latency_us. */
     uint64_t window;          /* The largest TCP window of a connection, in bytes. */
@@ -123,8 +123,8 @@ struct fanout_summary {
     double last_s;       /* what the reader took who is last by that */
     double
         fetched; /* When the last node had all chunks, over the bound. A reader may still be reading then. */
-    double steady_rate; /* Bytes per second at the slowest node, from half of its data to nine tenths. */
-    double seed, duplicate;      /* bytes that the seed sent, and that came twice (mean), over the size */
+    double steady_rate;     /* Bytes per second at the slowest node, from half of its data to nine tenths. */
+    double seed, duplicate; /* bytes that the seed sent, and that came twice (mean), over the size */
     double stalled, stalled_max; /* mean and most, over size / rate */
     double zone;                 /* most bytes into a zone over the size; 0: one zone */
     double messages_per_mib;     /* Control messages of all nodes per MiB delivered. */

@@ -109,7 +109,7 @@ struct store_file {
     uint32_t chunks, pages, present;
     bool begun, root;
     uint64_t *chunk_bits, *page_bits;
-    struct lane inode_lock; /* In nanoseconds. */
+    struct lane inode_lock;    /* In nanoseconds. */
     struct buffered *buffered; /* One for each chunk; NULL: its writes wait for the disk. */
     uint32_t buffered_n;
 };

@@ -279,7 +279,7 @@ struct world_call {
     uint64_t started_ms;
     size_t calls_before; /* how many calls had begun when it did */
     struct oracle_call oracle;
-    bool purges_only_data; /* It commits the third or a later round of a purge. */
+    bool purges_only_data;               /* It commits the third or a later round of a purge. */
     struct world_origin_job *origin_job; /* that has made it, or NULL */
 };
 
@@ -322,8 +322,8 @@ struct world {
     struct world_call **calls; /* by token - 1 */
     size_t calls_n, calls_capacity;
     struct oracle *oracle;
-    struct world_locks *locks;  /* NULL: no program has used any */
-    struct world_purge *purges; /* a list of all commands */
+    struct world_locks *locks;    /* NULL: no program has used any */
+    struct world_purge *purges;   /* a list of all commands */
     struct world_origin *origins; /* a list */
     uint64_t hash;
     bool failed;

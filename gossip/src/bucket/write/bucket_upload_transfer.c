@@ -10,7 +10,7 @@
 
 #include <stdlib.h>
 
-#define FETCHES_MAX 256 /* of one transfer at a time */
+#define FETCHES_MAX   256 /* of one transfer at a time */
 #define MEASURED_PART 4   /* Objects below this part of the usual size say little about the bandwidth. */
 
 static void schedule(struct gossip_bucket *bucket, struct transfer *transfer, enum transfer_stage stage,

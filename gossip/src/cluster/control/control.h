@@ -46,10 +46,10 @@
 #define CONTROL_PIECE_MAX       (128 * 1024) /* bytes of entries, volumes or snapshot in one message */
 #define CONTROL_ENTRIES_MAX     1024         /* in one message */
 #define CONTROL_SNAPSHOT_MAX    (16u << 20) /* 4096 volumes of 3,500 bytes and 1024 outcomes of 70, and more */
-#define CONTROL_MARKS_MAX       64         /* unsynced batches with entries; beyond, the newest two merge */
-#define CONTROL_FRESH_MAX       16         /* nodes remembered that wait for the same beginning */
-#define CONTROL_INIT_ASKED_MAX  64         /* nodes whose consent an init asks for, as many as --join names */
-#define CONTROL_APPLY_MAX       256        /* entries applied in one step */
+#define CONTROL_MARKS_MAX       64          /* unsynced batches with entries; beyond, the newest two merge */
+#define CONTROL_FRESH_MAX       16          /* nodes remembered that wait for the same beginning */
+#define CONTROL_INIT_ASKED_MAX  64  /* nodes whose consent an init asks for, as many as --join names */
+#define CONTROL_APPLY_MAX       256 /* entries applied in one step */
 #define CONTROL_WAITING_MAX     256
 #define CONTROL_PEERS_MAX       (3 * GOSSIP_CONTROL_MEMBERS_MAX) /* members, next ones, and as many guests */
 #define CONTROL_REASON_MAX      (256 + GOSSIP_NAME_MAX)          /* bytes of why not, for people */

@@ -122,9 +122,9 @@ struct reload {
     bool stays, has_target;        /* gossip_peer_request */
     bool is_refresh;               /* of a shared view */
     struct gossip_snapshot target;
-    bool moved;        /* the snapshot has begun to move from `before` */
-    bool root_moved;   /* The tag of the view has moved, so any path may have changed. */
-    bool awaits_purge; /* quorum_purge_delays_reload */
+    bool moved;          /* the snapshot has begun to move from `before` */
+    bool root_moved;     /* The tag of the view has moved, so any path may have changed. */
+    bool awaits_purge;   /* quorum_purge_delays_reload */
     bool awaits_listing; /* quorum_listing.h */
     uint64_t before;
     struct replica_buffer

@@ -35,9 +35,9 @@ struct node_bucket_orders {
     struct node_bucket_hasher *hasher;
     bool is_starting;
     uint32_t download_throttles, upload_throttles; /* that no result has reported yet */
-    struct s3_settings settings; /* The job `start` writes these two. */
+    struct s3_settings settings;                   /* The job `start` writes these two. */
     struct s3_error start_error;
-    struct replica_list sites; /* at most one for each bucket that the registry has named */
+    struct replica_list sites;   /* at most one for each bucket that the registry has named */
     struct replica_list origins; /* origin.h; the least recently used one first */
     struct node_bucket_ledger ledger;
     struct node_key_file keys;

@@ -259,12 +259,12 @@ struct node {
 
     const struct node_config *config; /* borrowed, outlives the node */
     struct node_loop *loop;
-    struct node_workers *workers;      /* long jobs: hashing files, names, the map's sync */
-    struct node_workers *invalidators; /* tell the kernel of changed names */
+    struct node_workers *workers;       /* long jobs: hashing files, names, the map's sync */
+    struct node_workers *invalidators;  /* tell the kernel of changed names */
     struct node_workers *page_droppers; /* drop pages before direct writes */
-    struct node_workers *notifier;     /* tells the kernel of changed files */
-    struct node_workers *app_workers;  /* what apps gave us: a file system of theirs may never answer */
-    struct node_workers *movers;       /* pieces in and out: never behind a long job */
+    struct node_workers *notifier;      /* tells the kernel of changed files */
+    struct node_workers *app_workers;   /* what apps gave us: a file system of theirs may never answer */
+    struct node_workers *movers;        /* pieces in and out: never behind a long job */
     struct node_flush flush;
     struct node_behind behind;
     struct node_store *store;

@@ -56,8 +56,8 @@ struct node_file_fetch {
     struct replica_content_id content; /* that has its bytes, or those that a draft has not written */
     bool has_content;
     enum fetch_state state;
-    unsigned round;                           /* of looks, in which it was looked at */
-    uint64_t token;                           /* of the request to the peer; 0: none */
+    unsigned round; /* of looks, in which it was looked at */
+    uint64_t token; /* of the request to the peer; 0: none */
     uint64_t at_ms; /* WAITING: when to look again; MAKING_SPACE: when it is overdue */
     uint64_t progress_ms, present, received;  /* when bytes last came, and how many there were */
     struct replica_space_wait space;          /* WAITING */

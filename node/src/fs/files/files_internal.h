@@ -63,9 +63,9 @@ struct node_files {
     struct replica_list fetches;
     uint64_t preload_quiet_until_ms;
     struct replica_list shards; /* that are being fetched ahead of a preload */
-    struct prefetch *prefetch; /* NULL: it is switched off */
-    struct node_timer *timer;  /* of the fetches */
-    uint64_t look_at_ms;       /* when it is set to */
+    struct prefetch *prefetch;  /* NULL: it is switched off */
+    struct node_timer *timer;   /* of the fetches */
+    uint64_t look_at_ms;        /* when it is set to */
     unsigned round;
     uint64_t refused_ms;              /* when the log last had that a read found no space; 0: never … */
     uint64_t failed_ms;               /* when a failed read was last logged … */

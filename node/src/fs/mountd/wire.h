@@ -14,11 +14,11 @@
 #define WIRE_HANDLE_KILLPRIV_V2 (1u << 28)
 #define WIRE_INIT_EXT           (1u << 30) /* flags2 is valid */
 /* In its flags2 */
-#define WIRE_HAS_EXPIRE_ONLY (1u << 3)
+#define WIRE_HAS_EXPIRE_ONLY      (1u << 3)
 #define WIRE_DIRECT_IO_ALLOW_MMAP (1u << 4)
-#define WIRE_PASSTHROUGH     (1u << 5)
-#define WIRE_HAS_RESEND      (1u << 7)
-#define WIRE_ALLOW_IDMAP     (1u << 8)
+#define WIRE_PASSTHROUGH          (1u << 5)
+#define WIRE_HAS_RESEND           (1u << 7)
+#define WIRE_ALLOW_IDMAP          (1u << 8)
 
 /* With WIRE_ALLOW_IDMAP, this is the caller's uid and gid in each request that creates no inode. */
 #define WIRE_UNKNOWN_ID UINT32_MAX

@@ -26,9 +26,9 @@
 #define BUCKET_PERIOD_MS_MIN 50
 #define BUCKET_PERIOD_MS_MAX                                                                                 \
     (7 * SECONDS_MAX * 1000) /* S3 accepts no presigned URL that is valid for longer. */
-#define AUDIT_FILE_DEFAULT  (64ull << 20)
-#define HUB_SIZE_DEFAULT    (500ull << 30)
-#define LISTEN_DEFAULT      "tcp://127.0.0.1:7410"
+#define AUDIT_FILE_DEFAULT (64ull << 20)
+#define HUB_SIZE_DEFAULT   (500ull << 30)
+#define LISTEN_DEFAULT     "tcp://127.0.0.1:7410"
 
 static int default_data(char **ret_data)
 {

@@ -119,8 +119,8 @@ struct s3_request {
         atomic_bool is_cancelled;
         bool changed_region, changed_credentials;
         bool lacks_credentials; /* so it is sent unsigned: see may_be_anonymous */
-        bool is_head_by_get; /* a refused HEAD has no body to say why, so it is repeated as a GET */
-        char first_byte;     /* of that GET */
+        bool is_head_by_get;    /* a refused HEAD has no body to say why, so it is repeated as a GET */
+        char first_byte;        /* of that GET */
         struct s3_digest digest;
         struct replica_buffer xml;      /* the body of a batch or a completion */
         uint64_t generation;            /* of the credentials that signed the last attempt */

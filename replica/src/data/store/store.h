@@ -118,8 +118,8 @@ struct store_item {
     struct replica_content_id *awaited; /* NULL: no page is deferred */
     _Atomic uint64_t epoch;             /* It changes whenever a chunk loses its place. */
     uint64_t reserved;
-    uint64_t writing; /* bytes on their way to the own file */
-    uint64_t unsaved; /* bytes in the own file that its record does not count yet */
+    uint64_t writing;  /* bytes on their way to the own file */
+    uint64_t unsaved;  /* bytes in the own file that its record does not count yet */
     uint64_t buffered; /* bytes in the write-behind buffer */
     enum replica_write_mode mode;
     uint32_t references;

@@ -16,7 +16,7 @@ struct store_item;
 /* store_buffer.c */
 struct store_buffered {
     struct replica_slot slot;
-    struct replica_link link; /* in a queue, unless it is being written; or among the spares */
+    struct replica_link link;             /* in a queue, unless it is being written; or among the spares */
     struct replica_link unread, consumed; /* At most one of them is linked. */
     uint64_t arrived_at;                  /* buffer->reads at that time */
     struct store_item *item; /* NULL: it has left the buffer, but a thread still uses its bytes. */
@@ -30,7 +30,7 @@ struct store_buffer {
     struct replica_list awaited, others; /* the queues for the disk */
     struct replica_list unread, consumed, spares;
     uint64_t reads; /* chunks that were read for the first time */
-    uint64_t used; /* allocations that are not spare */
+    uint64_t used;  /* allocations that are not spare */
     uint64_t reserved, written, dropped;
     uint64_t since_us, behind_us;
     _Atomic bool is_in_use; /* It is read without the lock. */

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CAPACITY_SHARE 8      /* The buffer reserves at most this part of the cache, or two chunks. */
+#define CAPACITY_SHARE 8 /* The buffer reserves at most this part of the cache, or two chunks. */
 #define SPARE_FACTOR   4
 #define BOTTLENECK_US  500000 /* A shorter backlog may be a pause of a fast disk. */
 #define CONSUMED_SHARE 2      /* Consumed chunks may keep this part of the buffer. */

@@ -32,8 +32,8 @@ struct mount_change {
     bool is_moved;                /* An append has landed at another offset than the kernel had expected. */
     bool is_direct;               /* mount_shared_bypasses_cache */
     bool drops_pages;             /* act waits for the kernel (direct.h). */
-    bool syncs; /* a direct write with O_DSYNC, which the kernel does not follow with an FSYNC */
-    uint64_t request;             /* mount_request, of an append */
+    bool syncs;       /* a direct write with O_DSYNC, which the kernel does not follow with an FSYNC */
+    uint64_t request; /* mount_request, of an append */
     /* The inode's, for act; set here. */
     struct node_file *file;
 

@@ -157,7 +157,7 @@ struct mount_inode {
      * a handle proves that it has done so. */
     enum { PAGES_CURRENT, PAGES_OLD, PAGES_DROPPED } pages;
     uint32_t permissions; /* a hash of the mode and owner that the kernel last got (direct.c) */
-    uint64_t dropper; /* the newest of those handles */
+    uint64_t dropper;     /* the newest of those handles */
     /* found.bytes and the replica_contents_copy at the last open or close (repair.h) */
     struct {
         uint32_t bytes, stamp; /* their low bits */
@@ -200,9 +200,9 @@ struct mount_inodes {
     struct mount_inode **objects;
     size_t buckets; /* of each; a power of two */
     size_t n, names_n;
-    uint64_t newest;   /* picture */
+    uint64_t newest;    /* picture */
     uint64_t opened_in; /* the newest picture in which an open has found its file */
-    uint64_t followed; /* Names from pictures before this one would miss a rename (shared_follow.h). */
+    uint64_t followed;  /* Names from pictures before this one would miss a rename (shared_follow.h). */
     struct replica_list writable; /* open for writing */
     struct mount_reloaded
         reloads[MOUNT_RELOADS_MAX]; /* oldest first; the first is the mount's initial snapshot */

@@ -20,12 +20,12 @@
 
 #define MOUNT_THREADS_MIN 2 /* of a busy mount: one request may wait for another */
 /* The kernel copies a WRITE page by page, which is fastest if the data after its headers starts on a page. */
-#define REQUEST_AT        (4096 - sizeof(struct fuse_in_header) - sizeof(struct fuse_write_in))
-#define REPLY_AT          ((size_t)MOUNT_REQUEST_MAX + 4096)
-#define BUFFERS_SIZE      (REPLY_AT + MOUNT_DATA_MAX)
-#define MEMORY_SHARE      8 /* The buffers of all threads take at most this part of the memory. */
-#define BUDGET_MIN        16
-#define BUDGET_MAX        256
+#define REQUEST_AT   (4096 - sizeof(struct fuse_in_header) - sizeof(struct fuse_write_in))
+#define REPLY_AT     ((size_t)MOUNT_REQUEST_MAX + 4096)
+#define BUFFERS_SIZE (REPLY_AT + MOUNT_DATA_MAX)
+#define MEMORY_SHARE 8 /* The buffers of all threads take at most this part of the memory. */
+#define BUDGET_MIN   16
+#define BUDGET_MAX   256
 
 _Thread_local char *mount_buffer;
 

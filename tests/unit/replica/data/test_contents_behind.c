@@ -22,7 +22,8 @@ static _Atomic uint64_t clock_us, tick_us;
 static uint64_t read_clock(void *context)
 {
     (void)context;
-    return clock_us += tick_us;
+    clock_us += tick_us;
+    return clock_us;
 }
 
 static void start(uint32_t limit, uint32_t window)

@@ -44,7 +44,7 @@ class OneNode(unittest.TestCase):
         self.cluster.put({"llama/config.json": b"{}\n", "train/a.parquet": b"a", "train/notes": b"n"})
         self.cluster.hub.publish("distilbert/distilgpt2", {"vocab": b"words"})
         write_tree(self.home, {"serve.sh": 'cat "$1/config.json"'})
-        replace = {"s3://models": "s3://bucket", "/model": f"{self.home}/model", "/mnt": str(self.home), "python serve.py": "sh serve.sh"}
+        replace = {"s3://models": "s3://bucket", "/model": f"{self.home}/model", "python serve.py": "sh serve.sh"}
         _, *commands = guides.commands(PAGE, "The first mount", replace)
         self.assertRegex(guides.run(self.node, *commands), r"(?s)^{}\n.*mounted.*\nconfig.json\n{}\n")
         self.assertEqual(read(self.home / "gpt2/vocab"), b"words")

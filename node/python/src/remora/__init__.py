@@ -22,7 +22,7 @@ from .show import CommitChange, CommitDetails
 from .trees import Difference
 from .volume import Volume
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 __all__ = [
     "BucketStatus",
     "Change",

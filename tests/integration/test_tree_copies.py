@@ -1,6 +1,8 @@
 """`diff`, `restore VOL@X`, `volume clone` and `cp` between volumes."""
 import json
 import os
+import re
+import shlex
 import unittest
 
 import metrics
@@ -98,6 +100,37 @@ class OneNode(unittest.TestCase):
         self.assertEqual(commits(node, "v"), before + 1)
         self.assertEqual(node.cli("cat", "v", "gone/file").stdout, SMALL)
         self.assertEqual(node.cli("log", "v", "--lost", "--json").stdout.count(b'"path"'), 0)
+
+    def test_restoring_a_path_that_the_version_lacks_reports_the_deletion_and_how_to_undo_it(self):
+        node = self.node
+        create(node, "lacks", {"kind": b"1"})
+        node.cli("tag", "lacks", "old")
+        write(node, "lacks", {"a file": SMALL, "tree/sub/file": b"1", "kind": None, "kind/file": b"1"})
+        node.cli("tag", "lacks", "new")
+        for path in "/a file", "/tree", "/kind/file":
+            said = node.cli("restore", "lacks@old", path).stderr.decode()
+            self.assertIn(f"warning: {path} does not exist in lacks@old", said)
+            self.assertIn("deleted: ", said)
+            self.assertNotIn("restored", said)
+            node.cli("stat", "lacks", path, check=1)
+            node.cli(*shlex.split(re.search("`remora (.*)`", said)[1]))
+            self.assertEqual(diff(node, "lacks@new", "lacks"), [])
+        self.assertNotIn(b"delete", node.cli("restore", "lacks@old", "neither", check=1).stderr)
+        self.assertRegex(node.cli("restore", "lacks@old", "kind").stderr, b"^restored: ")
+
+    def test_a_user_must_confirm_that_a_restore_deletes_its_path(self):
+        from terminal import Terminal  # It needs pyte, which the importers of this module do not.
+        node = self.node
+        create(node, "asks", {"other": b"1"})
+        node.cli("tag", "asks", "old")
+        for options, answer, code in ([], b"\n", 2), ([], b"y\n", 0), (["-y"], None, 0), (["--json"], None, 0), (["-q"], None, 0):
+            write(node, "asks", {"file": b"1"})
+            with Terminal([remora.REMORA, "restore", "asks@old", "file", *options], environment={"REMORA_SOCKET": node.socket}) as terminal:
+                if answer:
+                    terminal.wait("Delete it? [y/N]")
+                    terminal.press(answer)
+                self.assertEqual(terminal.end(), code)
+            self.assertEqual(diff(node, "asks@old", "asks"), ["A file"] if code else [])
 
     def test_cp_copies_contents_and_mirrors(self):
         node = self.node

@@ -24,7 +24,8 @@ def test_a_restore_undoes_what_a_diff_shows(node, volume):
     assert changes(old, volume) == [("modified", "a"), ("added", "d/c")]
     (difference,) = old.diff(volume.name, "a")
     assert (difference.before.path, difference.before.size, difference.after.size) == ("a", 1, 2)
-    assert volume.restore("old", "d/c").paths == 1
+    with pytest.warns(UserWarning, match="d/c does not exist in @old"):
+        assert volume.restore("old", "d/c").paths == 1
     volume.restore("old")
     assert changes(old, volume) == []
     with pytest.raises(FileNotFoundError):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import os
+import warnings
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
@@ -70,6 +71,14 @@ def diff(self: Volume, other: Volume | str, path: Path = "/") -> Iterator[Differ
             position = page["next"]
 
 
+def _exists(view: View, path: Path) -> bool:
+    try:
+        view.call("fs.stat", path=str(path))
+    except (FileNotFoundError, NotADirectoryError):
+        return False
+    return True
+
+
 def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") -> entries.Commit:
     """Makes the volume, or `path`, equal to a version in one commit. `version` is a tag, a commit id or a time. Files
     that the version does not have are deleted.
@@ -77,6 +86,8 @@ def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") 
         volume.restore("v1", message="roll back")
     """
     with _source(self, self.at(version)) as source, contextlib.closing(self._open_view()) as target:
+        if not _exists(source, path) and _exists(target, path):
+            warnings.warn(f"{path} does not exist in @{version}, so restoring that version deletes it", stacklevel=3)
         default = f"restore /{str(path).lstrip('/')} from @{version}"
         return _copy(target, source, [(str(path), str(path))], merge=False, message=message, default=default)
 

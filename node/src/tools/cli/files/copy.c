@@ -1,10 +1,13 @@
 #include "tools/cli/files/copy.h"
+#include "tools/cli/paths/entry.h"
 #include "tools/cli/volume/bucket.h"
 
 #include "platform/config/version_word.h"
+#include "platform/process/quote.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 int cli_copy_open_source(struct cli *cli, const char *word, struct remora_view *ret_source)
 {
@@ -81,12 +84,46 @@ int cli_copy_commit(struct cli *cli, struct cli_copy *copy, const char *what)
     return code;
 }
 
+static int view_has_path(struct cli *cli, struct remora_view view, const char *path, bool *ret_exists)
+{
+    const struct remora_view own = cli->view;
+    struct remora_entry entry;
+    cli->view = view;
+    const int code = cli_entry_exists(cli, path, ret_exists, &entry);
+    cli->view = own;
+    if (code == 0 && *ret_exists)
+        remora_entry_free(&entry);
+    return code;
+}
+
+static bool is_interactive(const struct cli *cli)
+{
+    return cli->terminal && cli->errors_on_terminal && !cli->json && !cli->quiet &&
+           tcgetpgrp(STDIN_FILENO) == getpgrp();
+}
+
+/* Restoring a path that the version lacks deletes it. Programs rely on that to roll back, but a user has probably
+ * chosen the wrong version. 0 or an exit code. */
+static int check_deletion(struct cli *cli, struct remora_view source, const char *path, bool *ret_deletes)
+{
+    bool is_in_version;
+    int code = view_has_path(cli, source, path, &is_in_version);
+    *ret_deletes = false;
+    if (code == 0 && !is_in_version)
+        code = view_has_path(cli, cli->view, path, ret_deletes);
+    if (code != 0 || !*ret_deletes)
+        return code;
+    cli_warn("/%s does not exist in %s, so restoring that version deletes it", path, cli->args.words[0]);
+    return is_interactive(cli) ? cli_confirm(cli, "Delete", "it") : 0;
+}
+
 int cli_copy_restore(struct cli *cli)
 {
     const char *word = cli->args.words[0];
     char volume[VERSION_WORD_MAX + 1], message[2 * REPLICA_PATH_MAX];
     struct cli_copy copy = {.default_message = message};
     struct cli_path path;
+    bool deletes = false;
     int code;
     snprintf(volume, sizeof volume, "%.*s", (int)strcspn(word, "@"), word);
     if (cli_flag(cli, "at"))
@@ -99,11 +136,17 @@ int cli_copy_restore(struct cli *cli)
         code = cli_copy_open_source(cli, word, &copy.source);
     if (code == 0)
         code = cli_connect_view(cli, volume, 0);
+    if (code == 0 && path.size > 0)
+        code = check_deletion(cli, copy.source, path.text, &deletes);
     if (code != 0)
         return code;
     snprintf(message, sizeof message, "restore /%s from %s", path.text, word + strcspn(word, "@"));
     cli_copy_add(&copy, path.text, path.text);
-    return cli_copy_commit(cli, &copy, "restored");
+    code = cli_copy_commit(cli, &copy, deletes ? "deleted" : "restored");
+    if (code == 0 && deletes)
+        cli_say(cli, "`remora restore %s /%s` brings it back while the history retains it", volume,
+                node_quote_path(path.text).text);
+    return code;
 }
 
 int cli_verb_volume_clone(struct cli *cli)

@@ -118,20 +118,6 @@ class OneNode(unittest.TestCase):
         self.assertNotIn(b"delete", node.cli("restore", "lacks@old", "neither", check=1).stderr)
         self.assertRegex(node.cli("restore", "lacks@old", "kind").stderr, b"^restored: ")
 
-    def test_a_user_must_confirm_that_a_restore_deletes_its_path(self):
-        from terminal import Terminal  # It needs pyte, which the importers of this module do not.
-        node = self.node
-        create(node, "asks", {"other": b"1"})
-        node.cli("tag", "asks", "old")
-        for options, answer, code in ([], b"\n", 2), ([], b"y\n", 0), (["-y"], None, 0), (["--json"], None, 0), (["-q"], None, 0):
-            write(node, "asks", {"file": b"1"})
-            with Terminal([remora.REMORA, "restore", "asks@old", "file", *options], environment={"REMORA_SOCKET": node.socket}) as terminal:
-                if answer:
-                    terminal.wait("Delete it? [y/N]")
-                    terminal.press(answer)
-                self.assertEqual(terminal.end(), code)
-            self.assertEqual(diff(node, "asks@old", "asks"), ["A file"] if code else [])
-
     def test_cp_copies_contents_and_mirrors(self):
         node = self.node
         create(node, "runs", {"one/a": b"1", "two/b": b"2"})

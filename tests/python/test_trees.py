@@ -16,7 +16,7 @@ def changes(before, after, path="/"):
     return [(difference.change, difference.path) for difference in before.diff(after, path)]
 
 
-def test_a_restore_undoes_what_a_diff_shows(node, volume):
+def test_a_restore_undoes_what_a_diff_shows(node, volume, caplog):
     upload(volume, {"a": b"1", "d/b": b"1"})
     node.cli("tag", volume.name, "old")
     upload(volume, {"a": b"22", "d/c": b"1"})
@@ -24,8 +24,8 @@ def test_a_restore_undoes_what_a_diff_shows(node, volume):
     assert changes(old, volume) == [("modified", "a"), ("added", "d/c")]
     (difference,) = old.diff(volume.name, "a")
     assert (difference.before.path, difference.before.size, difference.after.size) == ("a", 1, 2)
-    with pytest.warns(UserWarning, match="d/c does not exist in @old"):
-        assert volume.restore("old", "d/c").paths == 1
+    assert volume.restore("old", "d/c").paths == 1
+    assert "d/c does not exist in @old" in caplog.text
     volume.restore("old")
     assert changes(old, volume) == []
     with pytest.raises(FileNotFoundError):

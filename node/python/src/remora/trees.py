@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import logging
 import os
-import warnings
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import PurePosixPath
@@ -17,6 +17,8 @@ from .view import View, call
 
 if TYPE_CHECKING:
     from .volume import Path, Volume
+
+_log = logging.getLogger("remora")
 
 
 @dataclass(frozen=True)
@@ -87,7 +89,7 @@ def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") 
     """
     with _source(self, self.at(version)) as source, contextlib.closing(self._open_view()) as target:
         if not _exists(source, path) and _exists(target, path):
-            warnings.warn(f"{path} does not exist in @{version}, so restoring that version deletes it", stacklevel=3)
+            _log.warning("%s does not exist in @%s, so restoring that version deletes it", path, version)
         default = f"restore /{str(path).lstrip('/')} from @{version}"
         return _copy(target, source, [(str(path), str(path))], merge=False, message=message, default=default)
 

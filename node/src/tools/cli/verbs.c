@@ -219,8 +219,7 @@ static const struct cli_option EXPORT[] = {
 };
 static const struct cli_option STAT[] = {AT, LOCAL, END};
 static const struct cli_option DIFF[] = {NULLS, LOCAL, END};
-static const struct cli_option RESTORE[] = {
-    AT, MESSAGE, {'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"}, END};
+static const struct cli_option RESTORE[] = {AT, MESSAGE, END};
 static const struct cli_option MV[] = {MESSAGE, END};
 static const struct cli_option CAT[] = {
     {0, "offset", CLI_SIZE, "N", "start at this byte offset"},
@@ -657,8 +656,7 @@ const struct cli_verb CLI_VERBS[] = {
      DIFF, 2, 3, cli_verb_diff},
     {"restore", "VOL [PATH...]", "restore a version, or deleted or overwritten files, as one commit",
      "`restore VOL@X [PATH]` makes the volume, or PATH, equal to version X. This deletes the files that X\n"
-     "does not have. If X lacks PATH itself, the command warns, and on a terminal it asks for confirmation.\n"
-     "The state before the restore stays in the history.\n\n"
+     "does not have. The state before the restore stays in the history.\n\n"
      "`restore VOL PATH...` restores single paths.\n"
      "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"
      "of an overwritten file, or what a deleted directory contained at its removal, except entries that\n"

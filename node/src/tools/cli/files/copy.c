@@ -7,7 +7,6 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 int cli_copy_open_source(struct cli *cli, const char *word, struct remora_view *ret_source)
 {
@@ -96,12 +95,6 @@ static int view_has_path(struct cli *cli, struct remora_view view, const char *p
     return code;
 }
 
-static bool is_interactive(const struct cli *cli)
-{
-    return cli->terminal && cli->errors_on_terminal && !cli->json && !cli->quiet &&
-           tcgetpgrp(STDIN_FILENO) == getpgrp();
-}
-
 /* Restoring a path that the version lacks deletes it. Programs rely on that to roll back, but a user has probably
  * chosen the wrong version. 0 or an exit code. */
 static int check_deletion(struct cli *cli, struct remora_view source, const char *path, bool *ret_deletes)
@@ -111,10 +104,9 @@ static int check_deletion(struct cli *cli, struct remora_view source, const char
     *ret_deletes = false;
     if (code == 0 && !is_in_version)
         code = view_has_path(cli, cli->view, path, ret_deletes);
-    if (code != 0 || !*ret_deletes)
-        return code;
-    cli_warn("/%s does not exist in %s, so restoring that version deletes it", path, cli->args.words[0]);
-    return is_interactive(cli) ? cli_confirm(cli, "Delete", "it") : 0;
+    if (code == 0 && *ret_deletes)
+        cli_warn("/%s does not exist in %s, so restoring that version deletes it", path, cli->args.words[0]);
+    return code;
 }
 
 int cli_copy_restore(struct cli *cli)

@@ -1,4 +1,5 @@
 """A cache on a disk that is far slower than the network."""
+import mmap
 import os
 import pathlib
 import random
@@ -37,6 +38,10 @@ class SlowCache(unittest.TestCase):
         with urllib.request.urlopen(f"http://127.0.0.1:{self.port}/metrics") as page:
             return int(re.search(rf"^remora_write_behind_{name} (\d+)", page.read().decode(), re.MULTILINE)[1])
 
+    def device_bytes(self):
+        device = os.stat(self.disk.path).st_dev
+        return 512 * int(pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat").read_text().split()[6])
+
     def test_a_reader_passes_the_disk_and_a_warm_fills_it(self):
         self.begin()
         with remora.Largest(lambda: self.metric("bytes"), 0.1) as buffered:
@@ -47,26 +52,43 @@ class SlowCache(unittest.TestCase):
         self.cache.cli("warm", "v", "/f", "--wait")
         self.assertTrue(any(path.read_bytes() == DATA for path in pathlib.Path(self.cache.data).glob("**/data/*/*")))
 
-    def test_small_files_leave_little_for_a_commit_to_sync(self):
+    def test_small_files_pass_the_disk_and_stay_readable_when_they_are_dropped(self):
         self.begin()
         self.disk.set_rate(float("inf"))
-        source, size, count = pathlib.Path(self.enterContext(remora.scratch())), MIB // 2, 32
-        for i in range(count):
-            (source / str(i)).write_bytes(DATA[i:i + size])
+        source, size, count = pathlib.Path(self.enterContext(remora.scratch())), MIB // 2, 4 * BUFFER // MIB
+        files = {f"{i:03}": DATA[i:i + size] for i in range(count)}
+        for name, data in files.items():
+            (source / name).write_bytes(data)
         self.voter.cli("put", "v", str(source), "/small")
         top = self.file.parent.with_name("newer")
-        self.cache.cli("mount", "v", str(top), "--read-only")
-        device = os.stat(self.disk.path).st_dev
-        counters = pathlib.Path(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat")
-
-        def written_bytes():
-            return 512 * int(counters.read_text().split()[6])
-
-        self.disk.set_rate(4)
-        before = written_bytes()
-        for i in range(count):
-            self.assertTrue((top / "small" / str(i)).read_bytes() == DATA[i:i + size])
-        self.assertGreater(written_bytes() - before, count * size // 3)
+        self.cache.cli("mount", "v", str(top))
+        api = self.enterContext(self.cache.api())
+        view = api.view("v")
+        api.reload(view)
+        self.disk.set_rate(2)
+        before = self.device_bytes()
+        opened = {name: self.enterContext(open(top / "small" / name, "rb", 0)) for name in files}
+        with remora.Largest(lambda: self.metric("bytes"), 0.1) as buffered:
+            for name, file in opened.items():
+                self.assertTrue(file.read() == files[name])
+            for name, file in opened.items():
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+                with mmap.mmap(file.fileno(), 0, mmap.MAP_PRIVATE) as mapped:
+                    self.assertTrue(mapped[:] == files[name])
+        self.assertLessEqual(buffered.value, BUFFER)
+        self.assertGreater(self.metric("dropped_bytes_total"), 0)
+        unsynced = self.metric("written_bytes_total") - (self.device_bytes() - before)
+        self.assertLess(unsynced, 10 * MIB, "a commit would have to sync this")
+        for name in list(files)[:-64:-16]:
+            self.assertEqual(api.call("fs.open", view=view, path=f"/small/{name}")["size"], size)
+            with open(top / "small" / name, "ab") as file:
+                file.write(b"more")
+            files[name] += b"more"
+        self.disk.set_rate(100)
+        self.cache.cli("commit", str(top))
+        self.cache.cli("warm", "v", "/small", "--wait")
+        self.cache.cli("get", "v", "/small", str(source / "copy"))
+        self.assertTrue({path.name: path.read_bytes() for path in (source / "copy").iterdir()} == files)
 
     @remora.full("it takes as long as the first case")
     def test_a_preload_does_not_wait_for_the_disk(self):

@@ -2,11 +2,13 @@
 #include "world_support.h"
 
 #include "data/store/store.h"
+#include "gossip/purge.h"
 #include "peer/peer.h"
 #include "replica/contents_buffer.h"
 #include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "sim/purge.h"
 
 #define CHUNK   REPLICA_CHUNK_SIZE
 #define BUFFER  8 /* chunks */
@@ -190,7 +192,6 @@ static void a_disk_that_fills_behind_a_warm_fails_it(void **state)
     test_three_end(&f.three);
 }
 
-/* The simulator has no thread that could wait, so this covers only the paced writeback. */
 static void a_small_file_is_paced_unless_a_commit_needs_it(void **state)
 {
     static uint8_t bytes[CHUNK];
@@ -208,6 +209,76 @@ static void a_small_file_is_paced_unless_a_commit_needs_it(void **state)
     test_three_end(&f.three);
 }
 
+#define SMALL (CHUNK / 2)
+
+static uint8_t small[SMALL];
+
+/* The cache reads so many new versions of a small file. The last one becomes f->content, and is only in memory. */
+static void read_small_files(struct fixture *f, const char *path, uint32_t first, uint32_t end)
+{
+    for (uint32_t i = first; i < end; i++) {
+        test_fill(small, SMALL, 100 + i);
+        replica_merkle_content(small, SMALL, &f->content);
+        assert_int_equal(world_edit_put(f->world, 0, &f->three.views[0], path, small, SMALL), 0);
+        assert_int_equal(world_view_commit(f->world, 0, &f->three.views[0]), 0);
+        assert_int_equal(world_view_reload(f->world, CACHE, &f->three.views[CACHE]), 0);
+        read_chunks(f, CACHE, 0, 1);
+    }
+    assert_int_equal(replica_contents_part(store_at(f, CACHE), &f->content).buffered, SMALL);
+}
+
+static void small_files_of_two_buffers_pass_the_disk_by(void **state)
+{
+    struct fixture f;
+    (void)state;
+    begin(&f, 1, 1000 * SLOW_MS, 1);
+    read_small_files(&f, "g", 0, 6);
+    const struct replica_content_id dropped = f.content;
+    read_small_files(&f, "h", 6, 4 * BUFFER);
+    assert_int_equal(received_chunks(&f), 2 * BUFFER);
+    assert_int_equal(replica_contents_state(store_at(&f, CACHE), &dropped), REPLICA_CONTENTS_ABSENT);
+    f.content = dropped;
+    read_chunks(&f, CACHE, 0, 1);
+    restart(&f, CACHE, true);
+    read_chunks(&f, CACHE, 0, 1);
+    test_three_end(&f.three);
+}
+
+static void a_warm_of_a_buffered_small_file_waits_for_the_disk(void **state)
+{
+    struct fixture f;
+    (void)state;
+    begin(&f, 1, SLOW_MS, 1);
+    read_small_files(&f, "g", 0, 7);
+    struct world_call *warm = start_warm(&f);
+    read_chunks(&f, CACHE, 0, 1);
+    assert_int_equal(world_call_code(warm), WORLD_PENDING);
+    assert_int_equal(world_call_wait(f.world, warm), 0);
+    assert_int_equal(stored_bytes(&f), SMALL);
+    assert_int_equal(received_chunks(&f), 7 * SMALL / CHUNK);
+    test_three_end(&f.three);
+}
+
+static void a_purge_finds_a_small_file_that_is_only_in_memory(void **state)
+{
+    struct fixture f;
+    (void)state;
+    begin(&f, 1, 5 * SLOW_MS, 1);
+    read_small_files(&f, "g", 0, 8);
+    read_small_files(&f, WORLD_SECRET, 8, 9);
+    assert_int_equal(world_call_wait(f.world, world_purge_start(f.world, 0, &f.three.views[0], WORLD_SECRET)),
+                     0);
+    world_run_for(f.world, 1000);
+    for (int s = 0; gossip_purge_progress(world_peer(f.world, CACHE), &f.three.volume) != GOSSIP_PURGE_DONE;
+         s++) {
+        assert_true(s < 300);
+        world_run_for(f.world, 1000);
+    }
+    assert_int_equal(replica_contents_state(store_at(&f, CACHE), &f.content), REPLICA_CONTENTS_ABSENT);
+    assert_false(world_purge_finds(f.world, CACHE, small, SMALL));
+    test_three_end(&f.three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -218,6 +289,9 @@ int main(void)
         cmocka_unit_test(power_fails_while_the_disk_is_behind),
         cmocka_unit_test(a_disk_that_fills_behind_a_warm_fails_it),
         cmocka_unit_test(a_small_file_is_paced_unless_a_commit_needs_it),
+        cmocka_unit_test(small_files_of_two_buffers_pass_the_disk_by),
+        cmocka_unit_test(a_warm_of_a_buffered_small_file_waits_for_the_disk),
+        cmocka_unit_test(a_purge_finds_a_small_file_that_is_only_in_memory),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,6 +2,8 @@
  * may be expired versions of the files, or op lists with their inline data, and no record says so any more. */
 #include "retention/purge.h"
 
+#include "replica/contents_buffer.h"
+#include "replica/merkle.h"
 #include "replica/mutant.h"
 #include "transfer/swarm_fetches.h"
 #include "volume/quorum/admission/quorum_admission.h"
@@ -88,7 +90,29 @@ static int note_fetch(void *context, const struct replica_content_id *content)
 
 int retention_purge_contents_list_fetches(const struct purge_step *step)
 {
-    return swarm_fetches_each(step->retention->swarm, note_fetch, step->job);
+    struct replica_contents *contents = step->retention->contents;
+    const int rv = contents->ops->buffer == NULL
+                       ? 0
+                       : contents->ops->buffer->each_small(contents, note_fetch, step->job);
+    return rv != 0 ? rv : swarm_fetches_each(step->retention->swarm, note_fetch, step->job);
+}
+
+/* The scan finds a small content only after it has left the write-behind buffer, so one that may be purged is written next. */
+static int await_buffered(const struct purge_step *step, const struct replica_content_id *content)
+{
+    struct replica_contents *contents = step->retention->contents;
+    struct retention_verdict verdict = {
+        .caller = RETENTION_BY_COLLECTION, .content = *content, .is_complete = true};
+    if (content->length > REPLICA_CHUNK_SIZE ||
+        replica_contents_buffer_bytes(contents, content, REPLICA_RANGE_ALL) == 0)
+        return 0;
+    const int rv = replica_purge_pass_has_content(step->job->pass, content)
+                       ? 0
+                       : retention_reasons_find(step->retention, &verdict);
+    if (rv != 0 || (verdict.reasons != 0 && verdict.reasons != RETENTION_FETCH))
+        return rv;
+    contents->ops->buffer->set_mode(contents, content, REPLICA_WRITE_THROUGH);
+    return REPLICA_E_BUSY;
 }
 
 /* Any unreferenced content may be a purged version. A reader of its ranges may never finish, so it is awaited only if its
@@ -97,9 +121,9 @@ static int await_fetch(const struct purge_step *step, const struct replica_conte
 {
     struct retention_verdict verdict = {
         .caller = RETENTION_BY_COLLECTION, .content = *content, .is_complete = true};
-    int rv = 0;
-    if (!gossip_swarm_is_fetching(step->retention->swarm, content))
-        return 0;
+    int rv = REPLICA_MUTANT(PURGE_SPARES_BUFFERED) ? 0 : await_buffered(step, content);
+    if (rv != 0 || !gossip_swarm_is_fetching(step->retention->swarm, content))
+        return rv;
     if (replica_purge_pass_has_content(step->job->pass, content))
         rv = judge_purged(step, content, &verdict);
     else if (gossip_swarm_is_wanted_whole(step->retention->swarm, content))

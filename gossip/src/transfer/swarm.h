@@ -396,7 +396,7 @@ struct swarm_fetch {
     bool begun;
     bool searching, scanning;
     bool awaits_space; /* It could not begin, because space was still being made. */
-    bool is_released;  /* It is not begun because no node had the content, and not for lack of space. */
+    bool is_released;  /* It is not begun because it has no source or is buffered, not for lack of space. */
     bool has_retried;  /* for lack of space, since the last piece that was stored */
 };
 
@@ -637,7 +637,7 @@ bool swarm_arrival_fail(struct gossip_swarm *swarm, struct swarm_fetch *fetch, i
                         struct gossip_update *update);
 /* If code is that there is no space, those who want it without a token are told. */
 void swarm_arrival_note_room(const struct swarm_fetch *fetch, int code, struct gossip_update *update);
-/* Ends a fetch whose content was filled by whomever. True: it is gone. */
+/* Ends a fetch whose content was filled by whomever. True: it is gone, or only waits for the disk. */
 bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                     struct gossip_update *update);
 

@@ -1,15 +1,35 @@
 #include "transfer/swarm_buffer.h"
 
+#include "gossip/answer.h"
+#include "replica/mutant.h"
 #include "replica/number.h"
+#include "runtime/own_token.h"
 #include "transfer/swarm_import_job.h"
 
 #define RUN_SHARE 16 /* One run takes at most this part of the buffer. */
+
+/* For a small content. The bucket's jobs work on stored data. */
+static bool is_reader(const struct swarm_waiter *waiter)
+{
+    return (waiter->end == 1 && !own_token_is_of(waiter->token, OWN_TOKEN_BUCKET)) ||
+           REPLICA_MUTANT(SMALL_BUFFERED_IS_STORED);
+}
+
+static bool is_storing_awaited(const struct swarm_fetch *fetch)
+{
+    if (fetch->large != NULL)
+        return swarm_space_is_demanded_whole(fetch);
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        if (!is_reader(waiter) && !waiter->is_prefetch)
+            return true;
+    return false;
+}
 
 static enum replica_write_mode choose_mode(const struct swarm_fetch *fetch)
 {
     if (fetch->wants > 0 && (fetch->large == NULL || !fetch->large->has_reader))
         return REPLICA_WRITE_THROUGH;
-    return swarm_space_is_demanded_whole(fetch) ? REPLICA_WRITE_AWAITED : REPLICA_WRITE_BEHIND;
+    return is_storing_awaited(fetch) ? REPLICA_WRITE_AWAITED : REPLICA_WRITE_BEHIND;
 }
 
 static enum replica_write_mode update_mode(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
@@ -120,11 +140,47 @@ bool swarm_buffer_check(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     return true;
 }
 
+bool swarm_buffer_is_crowded(const struct gossip_swarm *swarm)
+{
+    const struct replica_buffer_status buffer = replica_contents_buffer_status(swarm->contents);
+    return buffer.bytes - buffer.consumed > buffer.limit * 3 / 8;
+}
+
+/* The WRITTEN event ends the fetch. If the content is evicted before that, the next search begins it again. */
+static void await_disk(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    swarm->contents->ops->buffer->set_mode(swarm->contents, &fetch->content,
+                                           fetch->wants > 0 ? REPLICA_WRITE_THROUGH : REPLICA_WRITE_AWAITED);
+    swarm_fetch_release(swarm, fetch);
+    fetch->begun = fetch->awaits_space = false;
+    fetch->is_released = true;
+    note_waiting(swarm, fetch);
+    swarm_holder_search_later(swarm, fetch);
+}
+
+bool swarm_buffer_settle_small(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    if (fetch->large != NULL ||
+        replica_contents_buffer_bytes(swarm->contents, &fetch->content, REPLICA_RANGE_ALL) == 0)
+        return false;
+    REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        if (is_reader(waiter) || (waiter->is_prefetch && !swarm_buffer_is_crowded(swarm))) {
+            const struct gossip_progress progress = {.received_bytes = waiter->received_bytes};
+            gossip_answer_give(swarm->update, waiter->token, &progress, sizeof progress, NULL, false);
+            swarm_fetch_waiter_free(swarm, waiter);
+        }
+    if (!swarm_fetch_destroy_unwanted(swarm, fetch, swarm->update))
+        await_disk(swarm, fetch);
+    return true;
+}
+
 /* After an error, the chunk is requested again, and its next write reports the error if that lasts. */
 void swarm_buffer_on_written(struct gossip_swarm *swarm, const struct gossip_swarm_event *event)
 {
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, &event->content);
-    gossip_swarm_note_space(swarm);
+    if (event->content.length > REPLICA_CHUNK_SIZE ||
+        replica_contents_buffer_status(swarm->contents).bytes == 0)
+        gossip_swarm_note_space(swarm); /* It visits every waiting fetch. */
     if (fetch != NULL && !swarm_arrival_finish_if_filled(swarm, fetch, swarm->update) && event->code != 0)
         swarm_arrival_restart(swarm, fetch, swarm->update);
 }

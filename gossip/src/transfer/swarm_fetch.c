@@ -267,7 +267,7 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     waiter->token = event->token;
     waiter->started_ms = swarm->now_ms;
     waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
-    waiter->end = UINT32_MAX;
+    waiter->end = event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 ? 1 : UINT32_MAX;
     waiter->is_prefetch = event->is_prefetch;
     if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 && fetch->large != NULL) {
         waiter->range = true;
@@ -355,7 +355,7 @@ static void start_wanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         swarm_arrival_scan(swarm, fetch);
     } else if (has_lost_chunk(swarm, fetch, event)) {
         swarm_arrival_restart(swarm, fetch, update);
-    } else if (!fetch->scanning) {
+    } else if (!fetch->scanning && !swarm_buffer_settle_small(swarm, fetch)) {
         if (fetch->large != NULL)
             swarm_arrival_answer_ranges(swarm, fetch, update);
         if (swarm_fetch_destroy_unwanted(swarm, fetch, update))
@@ -508,12 +508,13 @@ void swarm_fetch_progress_due(struct gossip_swarm *swarm, struct gossip_update *
         struct swarm_waiter *waiter = REPLICA_ITEM(swarm->progress.first, struct swarm_waiter, in_progress);
         if (waiter->due_ms > swarm->now_ms)
             return;
-        if (swarm_import_expire(swarm, waiter->fetch, update))
-            continue;
         const uint64_t buffered =
             waiter->range
                 ? 0
                 : replica_contents_buffer_bytes(swarm->contents, &waiter->fetch->content, REPLICA_RANGE_ALL);
+        const bool has_arrived = waiter->fetch->large == NULL && buffered > 0;
+        if (!has_arrived && swarm_import_expire(swarm, waiter->fetch, update))
+            continue;
         gossip_answer_progress(
             update, waiter->token,
             (struct gossip_progress){.bytes = replica_excess(swarm_fetch_bytes(waiter->fetch), buffered),

@@ -14,6 +14,8 @@
  * references it and its bytes match its id, and a fetch that its block has not completed uses its own location. */
 #include "transfer/swarm_import_job.h"
 
+#include "transfer/swarm_buffer.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -252,6 +254,8 @@ static int find_space(const struct swarm_job *job)
     struct gossip_swarm *swarm = job->swarm;
     struct replica_contents_totals totals;
     uint64_t needed = 0;
+    if (swarm_buffer_is_crowded(swarm) && replica_contents_buffer_status(swarm->contents).is_bottleneck)
+        return REPLICA_E_BUSY;
     if (swarm->cache_bytes == 0)
         return 0;
     REPLICA_LIST_EACH (const struct swarm_job, other, &swarm->imports->jobs, link)
@@ -288,7 +292,8 @@ static void choose_files(struct swarm_job *job)
         if (!is_wanted && replica_contents_state(swarm->contents, &extent->content) < REPLICA_CONTENTS_FILLED)
             (void)swarm_import_check(swarm, swarm->bucket_ops->refers(swarm->bucket, &job->download.volume,
                                                                       &extent->content, &is_wanted));
-        if (is_wanted)
+        if (is_wanted &&
+            replica_contents_buffer_bytes(swarm->contents, &extent->content, REPLICA_RANGE_ALL) == 0)
             (void)swarm_import_add_extent(job, extent);
     }
     const int rv = find_space(job);

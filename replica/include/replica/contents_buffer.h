@@ -5,7 +5,8 @@
  *                                └──consumed, and memory is short──▸ dropped
  *
  * A buffered chunk is verified. It can be read, and replica_contents_has reports it. It is not stored: it has no record,
- * its space is only reserved, and its content stays PARTIAL. Contents of one chunk are never buffered.
+ * its space is only reserved, and its content stays PARTIAL. A content of one chunk counts as consumed once it is read,
+ * unless a caller waits until it is stored. It is ABSENT after it was dropped.
  *
  * Every function may be called from any thread. */
 #ifndef REPLICA_CONTENTS_BUFFER_H
@@ -43,6 +44,10 @@ struct replica_buffer_ops {
                       struct replica_range range, bool consumes);
     /* Drops the oldest consumed chunk that is not held, if these take over half of the buffer, or that is nearly full. */
     bool (*drop)(struct replica_contents *contents, struct replica_chunk_name *ret_chunk);
+    /* Visits the buffered contents of one chunk, which replica_contents_next does not find, until a result is not 0. `visit`
+     * must not call the store. */
+    int (*each_small)(struct replica_contents *contents,
+                      int (*visit)(void *context, const struct replica_content_id *id), void *context);
 };
 
 /* Zeros for a store without a buffer. */

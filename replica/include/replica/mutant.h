@@ -234,6 +234,8 @@
     X(WRITE_BACK_IS_DURABLE, "a chunk that was written behind is unsynced until its file is synced")         \
     X(IGNORE_FAILED_WRITE_BACK, "a failed writeback fails the store, because no sync reports it again")      \
     X(REMOVE_KEEPS_BUFFERED, "a content that is removed loses its chunks in memory too")                     \
+    X(SMALL_BUFFERED_IS_STORED, "only readers are answered while a small content is in memory")              \
+    X(PURGE_SPARES_BUFFERED, "a purge waits for the small contents that are only in memory")                 \
     X(BUFFERED_IS_STORED, "a fetch ends only when none of its chunks is left in memory")                     \
     X(TRUST_PAGE_CACHE, "recovery reads from the disk, because a failed sync leaves pages in memory")        \
     X(FOLD_WITHOUT_COMPARING, "a version joins a tail file only if that has its bytes")                      \

@@ -8,6 +8,7 @@
 #include "bucket/inside.h"
 
 #include "bucket/format/bucket_key.h"
+#include "replica/contents_buffer.h"
 #include "replica/contents_origin.h"
 #include "replica/error.h"
 #include "replica/pack.h"
@@ -364,8 +365,11 @@ static bool store_piece(struct transfer *transfer, const struct replica_extent *
     int rv = 0;
     if (replica_contents_has(contents, &part->content, piece))
         return true;
-    if (replica_contents_state(contents, &part->content) == REPLICA_CONTENTS_ABSENT)
+    if (replica_contents_state(contents, &part->content) == REPLICA_CONTENTS_ABSENT) {
         rv = replica_contents_begin(contents, &part->content);
+        if (part->content.length <= REPLICA_CHUNK_SIZE)
+            contents->ops->buffer->set_mode(contents, &part->content, REPLICA_WRITE_BEHIND);
+    }
     if (rv == 0)
         rv = transfer->order->origin != NULL
                  ? replica_contents_origin_write(contents, &part->content, piece.index, bytes, size)

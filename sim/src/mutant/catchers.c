@@ -224,6 +224,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_IGNORE_FAILED_WRITE_BACK] = "test_contents_behind/a_failed_writeback_fails_the_next_sync",
     [REPLICA_MUTANT_REMOVE_KEEPS_BUFFERED] =
         "test_contents_behind/erased_and_damaged_contents_leave_the_buffer",
+    [REPLICA_MUTANT_SMALL_BUFFERED_IS_STORED] =
+        "test_world_behind/a_warm_of_a_buffered_small_file_waits_for_the_disk",
+    [REPLICA_MUTANT_PURGE_SPARES_BUFFERED] =
+        "test_world_behind/a_purge_finds_a_small_file_that_is_only_in_memory",
     [REPLICA_MUTANT_BUFFERED_IS_STORED] = "test_world_behind/a_warm_ends_only_when_everything_is_stored",
     [REPLICA_MUTANT_TRUST_PAGE_CACHE] = "test_contents_crash/recovery_after_a_failed_sync_reads_the_disk",
     [REPLICA_MUTANT_FOLD_WITHOUT_COMPARING] = "test_contents_fold/unrelated_versions_keep_their_bytes",

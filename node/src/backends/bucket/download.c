@@ -178,7 +178,7 @@ static int write_to_absent(const struct node_bucket_task *task, const struct rep
     struct replica_contents *contents = task->orders->host.contents;
     int rv = replica_contents_begin(contents, content);
     if (rv == 0 && content->length <= REPLICA_CHUNK_SIZE && contents->ops->buffer != NULL)
-        contents->ops->buffer->set_mode(contents, content, REPLICA_WRITE_BEHIND); /* The store paces it. */
+        contents->ops->buffer->set_mode(contents, content, REPLICA_WRITE_BEHIND);
     if (rv == 0)
         rv = write_piece(task, content, piece, bytes, n);
     replica_contents_end(contents, content);

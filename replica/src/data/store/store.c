@@ -204,7 +204,8 @@ void store_end(struct store *store, struct store_item *item)
     item->is_open = item->leads = false;
     store_space_set_reserved(store, item, 0);
     store_share_end_waiting(store, item);
-    (void)(item->is_recorded ? store_record_commit(store, 0) : store_evict_item(store, item));
+    (void)(item->is_recorded || item->buffered > 0 ? store_record_commit(store, 0)
+                                                   : store_evict_item(store, item));
     store_item_put(store, item);
 }
 

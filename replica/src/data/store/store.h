@@ -118,7 +118,7 @@ struct store_item {
     struct replica_content_id *awaited; /* NULL: no page is deferred */
     _Atomic uint64_t epoch;             /* It changes whenever a chunk loses its place. */
     uint64_t reserved;
-    uint64_t writing;  /* bytes on their way to the own file */
+    uint64_t writing;  /* bytes on their way to the own file, or from the buffer to a pack */
     uint64_t unsaved;  /* bytes in the own file that its record does not count yet */
     uint64_t buffered; /* bytes in the write-behind buffer */
     enum replica_write_mode mode;
@@ -253,6 +253,11 @@ static inline bool store_has_chunk(const struct store *store, const struct store
                                    const struct store_page *page, uint32_t i)
 {
     return store_is_present(&page->places[i]) || store_buffer_find(store, item, store_chunk(page, i)) != NULL;
+}
+
+static inline bool store_is_small(const struct store_item *item)
+{
+    return item->id.length <= REPLICA_CHUNK_SIZE;
 }
 
 static inline bool store_is_whole(const struct store_head *head)
@@ -427,11 +432,10 @@ int store_file_load_releases(struct store *store);
 /* store_write.c */
 int store_write(struct replica_contents *contents, const struct replica_content_id *id,
                 struct replica_piece piece, const void *data, size_t n);
-/* Stores or buffers a verified chunk of a PARTIAL content. All three release the lock in between. */
-int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
-/* Writes it to the own file. is_paced: store_behind.c starts its writeback. */
-int store_write_own(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
-                    bool is_paced);
+/* Writes a verified chunk of a PARTIAL content to its own file or to a pack, and releases the lock in between. is_paced:
+ * store_behind.c starts its writeback. */
+int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
+                      bool is_paced);
 /* The same for a content of one chunk, in any state. is_new: the floor of free space applies. */
 int store_write_packed(struct store *store, struct store_item *item, const void *data, bool is_new);
 /* Marks the item, and gives it an own file if it has none. */

@@ -3,7 +3,6 @@
  * queue, so a commit's writes wait behind little. Further chunks go to the buffer. */
 #include "data/store/store.h"
 
-#include "data/store/store_behind_pack.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
 
@@ -12,11 +11,11 @@
 #define WINDOW_US    250000
 #define WINDOW_MIN   2 /* chunks: one is copied while the other is written back */
 #define QUEUED_PARTS 4 /* The device gets this part of the window, in two batches. */
+#define PACK_PARTS   16 /* The pack starts with this part of the first window. */
 #define BATCH_MIN    8 /* Fewer chunks are not worth waking a thread; the next flush writes them. */
 #define BATCH_MAX    64
 #define YIELD_CHUNKS 4
 #define YIELD_US_MAX 2000000
-#define LONG_WAIT_US (WINDOW_US / QUEUED_PARTS / 4) /* half of a batch on a saturated disk */
 /* Only on a disk with a larger window do arrivals pass the buffered chunks. The writing threads alone could not catch up there. */
 #define PASSING_CHUNKS 128
 /* A write that takes this long has waited for the journal, or for other programs' dirty pages. Arrivals then avoid the
@@ -80,9 +79,35 @@ static size_t due_batch(const struct store_behind *behind)
     return n >= replica_min(most, BATCH_MIN) && behind->started_n + n <= queued ? n : 0;
 }
 
+static uint64_t count_unwritten(const struct store_behind *behind, uint64_t file)
+{
+    uint64_t n = 0;
+    for (size_t i = 0; i < behind->dirty_n; i++)
+        n += behind->dirty[(behind->first + i) % STORE_DIRTY_MAX].file == file;
+    REPLICA_LIST_EACH (const struct batch, batch, &behind->batches, link)
+        for (size_t i = 0; i < batch->n; i++)
+            n += batch->chunks[i].file == file;
+    return n;
+}
+
+/* Each commit syncs the pack, so its limit starts low: the first window is only a guess. Chunks of large contents do not
+ * count, because the buffer keeps the window full of them. */
+static bool is_pack_behind(const struct store *store)
+{
+    const struct store_behind *behind = &store->behind;
+    const uint64_t first = replica_max(behind->options.window / PACK_PARTS / REPLICA_CHUNK_SIZE, WINDOW_MIN);
+    const uint64_t most =
+        replica_min(window_chunks(behind), first + behind->batches_begun - behind->batches.n);
+    const uint64_t limit = replica_excess(most, behind->packing / REPLICA_CHUNK_SIZE);
+    return behind->dirty_n + behind->started_n >= limit &&
+           count_unwritten(behind, store->totals.pack) >= limit;
+}
+
 static bool is_write_due(const struct store *store)
 {
-    return store->buffer.awaited.n + store->buffer.others.n > 0 && free_chunks(&store->behind) > 0;
+    const struct store_buffered *next = store_buffer_next(store);
+    return next != NULL && free_chunks(&store->behind) > 0 &&
+           !(store_is_small(next->item) && is_pack_behind(store));
 }
 
 static bool has_work(const struct store *store)
@@ -105,20 +130,23 @@ void store_behind_note_dirty(struct store *store, uint64_t file, uint32_t chunk)
     behind->dirty[(behind->first + behind->dirty_n++) % STORE_DIRTY_MAX] = (struct store_dirty){file, chunk};
 }
 
-static bool is_keeping_up(const struct store *store)
+static bool is_keeping_up(const struct store *store, const struct store_item *item)
 {
     const struct store_behind *behind = &store->behind;
-    return free_chunks(behind) > 0 &&
-           (store->buffer.used == 0 || behind->window >= PASSING_CHUNKS * REPLICA_CHUNK_SIZE) &&
-           store_behind_now_us(store) >= behind->avoided_until_us;
+    const bool may_pass = store->buffer.used == 0 || behind->window >= PASSING_CHUNKS * REPLICA_CHUNK_SIZE;
+    const bool has_room = store_is_small(item)
+                              ? !is_pack_behind(store) && (may_pass || !store_buffer_is_bottleneck(store))
+                              : free_chunks(behind) > 0 && may_pass;
+    return has_room && store_behind_now_us(store) >= behind->avoided_until_us;
 }
 
 static int write_to_page_cache(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
 {
+    const size_t chunks = store_is_small(item) ? 0 : 1; /* `packing` counts the former. */
     const uint64_t began_us = store_behind_now_us(store);
-    store->behind.writing_n++;
-    const int rv = store_write_own(store, item, chunk, data, true);
-    store->behind.writing_n--;
+    store->behind.writing_n += chunks;
+    const int rv = store_write_chunk(store, item, chunk, data, true);
+    store->behind.writing_n -= chunks;
     const uint64_t took_us = store_behind_now_us(store) - began_us;
     if (took_us >= STALL_US)
         store->behind.avoided_until_us =
@@ -131,10 +159,10 @@ int store_behind_receive(struct store *store, struct store_item *item, uint32_t 
 {
     while (store->behind.is_running && !store->behind.has_failed && item->mode != REPLICA_WRITE_THROUGH) {
         measure_disk(store, 0);
-        const bool is_direct = is_keeping_up(store);
+        const bool is_direct = is_keeping_up(store, item);
         if (store_buffer_find(store, item, chunk) != NULL)
             return 0;
-        if (is_direct || !store_buffer_is_full(store)) {
+        if (is_direct || store_buffer_has_room(store, item)) {
             const int rv = (is_direct ? write_to_page_cache : store_buffer_add)(store, item, chunk, data);
             wake_thread(store);
             return rv;
@@ -143,59 +171,11 @@ int store_behind_receive(struct store *store, struct store_item *item, uint32_t 
             break;
         pthread_cond_wait(&store->changed, &store->lock);
     }
-    return store_write_own(store, item, chunk, data, false);
-}
-
-/* Packs */
-
-static uint64_t count_unwritten(const struct store_behind *behind, uint64_t file)
-{
-    uint64_t n = 0;
-    for (size_t i = 0; i < behind->dirty_n; i++)
-        n += behind->dirty[(behind->first + i) % STORE_DIRTY_MAX].file == file;
-    REPLICA_LIST_EACH (const struct batch, batch, &behind->batches, link)
-        for (size_t i = 0; i < batch->n; i++)
-            n += batch->chunks[i].file == file;
-    return n;
-}
-
-/* The limit starts low, because the first window is only a guess. Chunks of large contents do not count, because the
- * buffer keeps the window full of them. */
-static bool is_pack_behind(struct store *store)
-{
-    const struct store_behind *behind = &store->behind;
-    if (!behind->is_running || store->disk->is_single_threaded)
-        return false;
-    measure_disk(store, 0);
-    const uint64_t limit =
-        replica_min(window_chunks(behind), WINDOW_MIN + behind->batches_begun - behind->batches.n);
-    return behind->dirty_n + behind->started_n >= limit &&
-           count_unwritten(behind, store->totals.pack) >= limit;
-}
-
-/* The running sync may finish first, because each of its writes would otherwise wait behind another batch. */
-void store_behind_pack_wait(struct store *store)
-{
-    const struct replica_behind_options *options = &store->behind.options;
-    while (is_pack_behind(store)) {
-        const uint64_t began_us = store_behind_now_us(store);
-        pthread_mutex_unlock(&store->pack_lock);
-        while (is_pack_behind(store)) {
-            assert(store->behind.started_n > 0 || due_batch(&store->behind) > 0);
-            wake_thread(store);
-            pthread_cond_wait(&store->changed, &store->lock);
-        }
-        const uint64_t waited_us = store_behind_now_us(store) - began_us;
-        pthread_mutex_unlock(&store->lock);
-        if (options->yield != NULL && waited_us >= LONG_WAIT_US)
-            options->yield(options->context, YIELD_US_MAX);
-        pthread_mutex_lock(&store->pack_lock);
-        pthread_mutex_lock(&store->lock);
-    }
+    return store_write_chunk(store, item, chunk, data, false);
 }
 
 /* A chunk for which the ring has no room is left to the next sync. */
-void store_behind_pack_note_append(struct store *store, uint64_t pack, uint64_t offset, size_t n)
+void store_behind_note_append(struct store *store, uint64_t pack, uint64_t offset, size_t n)
 {
     if (offset % REPLICA_CHUNK_SIZE + n < REPLICA_CHUNK_SIZE ||
         store->behind.dirty_n + store->behind.writing_n >= STORE_DIRTY_MAX)

@@ -21,6 +21,7 @@ struct store_buffered {
     uint64_t arrived_at;                  /* buffer->reads at that time */
     struct store_item *item; /* NULL: it has left the buffer, but a thread still uses its bytes. */
     uint32_t chunk, size, users;
+    uint32_t cost;    /* the bytes that count towards the limit */
     bool is_reserved; /* It counts in store->reserved. */
     uint8_t data[];
 };
@@ -29,8 +30,10 @@ struct store_buffer {
     struct replica_table chunks;
     struct replica_list awaited, others; /* the queues for the disk */
     struct replica_list unread, consumed, spares;
+    /* These four are sums of costs. */
     uint64_t reads; /* chunks that were read for the first time */
     uint64_t used;  /* allocations that are not spare */
+    uint64_t awaited_bytes, consumed_bytes;
     uint64_t reserved, written, dropped;
     uint64_t since_us, behind_us;
     _Atomic bool is_in_use; /* It is read without the lock. */
@@ -40,7 +43,10 @@ extern const struct replica_buffer_ops store_buffer_ops;
 struct store_buffered *store_buffer_find(const struct store *store, const struct store_item *item,
                                          uint32_t chunk);
 void store_buffer_set_mode(struct store *store, struct store_item *item, enum replica_write_mode mode);
-bool store_buffer_is_full(const struct store *store);
+bool store_buffer_has_room(const struct store *store, const struct store_item *item);
+bool store_buffer_is_bottleneck(const struct store *store);
+/* The chunk that is written next, or NULL. */
+struct store_buffered *store_buffer_next(const struct store *store);
 /* Copies a verified chunk. It does nothing if the chunk is not needed any more. Releases the lock in between. Errors: NOSPACE,
  * ABSENT, NOMEM. */
 int store_buffer_add(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
@@ -71,6 +77,7 @@ struct store_behind {
     struct store_dirty dirty[STORE_DIRTY_MAX]; /* a ring of the chunks whose writeback has not started */
     size_t first, dirty_n;
     size_t writing_n, started_n; /* chunks on their way into the page cache, and out of it */
+    uint64_t packing;            /* bytes on their way into the pack */
     struct replica_list batches;
     uint64_t batches_begun;
 };
@@ -79,8 +86,9 @@ uint64_t store_behind_now_us(const struct store *store);
 uint64_t store_behind_disk_rate(const struct store *store);
 /* Whether the window has shrunk below what is dirty, so that a flush would fill the device's queue. */
 bool store_behind_is_overdrawn(const struct store *store);
-/* Buffers or writes a chunk of a large content, and releases the lock in between. */
+/* Buffers or writes a chunk, and releases the lock in between. */
 int store_behind_receive(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
+void store_behind_note_append(struct store *store, uint64_t pack, uint64_t offset, size_t n);
 void store_behind_note_dirty(struct store *store, uint64_t file, uint32_t chunk);
 /* Call it after a sync of the file, whose error a writeback may have taken. Returns the store's failure. No lock is held. */
 int store_behind_check_sync(struct store *store, uint64_t file);

@@ -103,6 +103,17 @@ static int check_file(void *context, const uint8_t *key, const uint8_t *value, s
     return 0;
 }
 
+static void check_buffer(const struct store_buffer *buffer)
+{
+    uint64_t awaited = 0, consumed = 0;
+    REPLICA_LIST_EACH (const struct store_buffered, buffered, &buffer->awaited, link)
+        awaited += buffered->cost;
+    REPLICA_LIST_EACH (const struct store_buffered, buffered, &buffer->consumed, consumed)
+        consumed += buffered->cost;
+    assert(awaited == buffer->awaited_bytes);
+    assert(consumed == buffer->consumed_bytes);
+}
+
 static void check_items(const struct store *store)
 {
     uint64_t reserved = 0, unsaved = 0;
@@ -129,6 +140,7 @@ void replica_contents_check_invariants(struct replica_contents *contents)
     pthread_mutex_lock(&store->lock);
     assert(store->batch.count == 0);
     check_items(store);
+    check_buffer(&store->buffer);
     while (!store->has_lost_batch && (rv = store_record_next(store, STORE_TAG_HEAD, after, &id)) == 0 &&
            (rv = count_content(&census, &id)) == 0)
         after = &id;

@@ -150,7 +150,8 @@ static void evict_buffered(struct store *store, const struct store_item *item, u
     struct store_buffered *buffered = store_buffer_find(store, item, chunk);
     if (buffered == NULL)
         return;
-    if (!buffered->is_reserved || store_evict_is_held(item, chunk)) { /* The former is being written. */
+    const bool is_being_written = store_is_small(item) ? item->writing > 0 : !buffered->is_reserved;
+    if (is_being_written || store_evict_is_held(item, chunk)) {
         eviction->has_skipped = true;
         return;
     }
@@ -263,7 +264,9 @@ static int evict(struct store *store, struct store_item *item, struct eviction *
     if (eviction->end == 0)
         return rv != 0 ? rv : eviction->has_skipped ? REPLICA_E_BUSY : REPLICA_E_ABSENT;
     demote(item);
-    return rv == 0 && is_useless(item) ? store_evict_item(store, item) : store_record_finish(store, item, rv);
+    if (rv == 0 && is_useless(item))
+        return store_evict_item(store, item);
+    return item->is_recorded ? store_record_finish(store, item, rv) : store_record_commit(store, rv);
 }
 
 int store_evict(struct replica_contents *contents, const struct replica_content_id *id,

@@ -53,7 +53,7 @@ int replica_contents_origin_write(struct replica_contents *contents, const struc
         return rv;
     rv = learn_id(store, item, chunk, &hash);
     if (rv == 0)
-        rv = store_write_chunk(store, item, chunk, data);
+        rv = store_behind_receive(store, item, chunk, data);
     if (rv == 0) /* The write releases the lock, so the content may have begun again with placeholders. */
         rv = learn_id(store, item, chunk, &hash);
     store_item_leave(store, item);

@@ -336,7 +336,7 @@ static void copy_chunks(const struct search *search)
         rv = store_read_range(store, search->sources[search->origins[i] - 1], chunk * REPLICA_CHUNK_SIZE,
                               data, replica_merkle_chunk_size(search->item->id.length, chunk), true);
         if (rv == 0)
-            rv = store_write_chunk(store, search->item, chunk, data);
+            rv = store_behind_receive(store, search->item, chunk, data);
         copied++;
     }
     free(data);

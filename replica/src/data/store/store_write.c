@@ -3,7 +3,6 @@
  * its mark lets the next start find them. */
 #include "data/store/store.h"
 
-#include "data/store/store_behind_pack.h"
 #include "replica/mutant.h"
 #include "replica/top_piece.h"
 
@@ -15,6 +14,14 @@
 #define PACK_WRITE_BACK ((uint64_t)4 << 20)
 
 enum { TRY_AGAIN = 1 };
+
+/* A chunk that is buffered has a reservation of its own. */
+static int take_space(struct store *store, struct store_item *item, uint32_t chunk, uint64_t bytes)
+{
+    const uint64_t reserved = store_buffer_unreserve(store, store_buffer_find(store, item, chunk));
+    store_space_set_reserved(store, item, item->reserved + reserved);
+    return store_space_take(store, item, bytes);
+}
 
 /* Packs */
 
@@ -86,7 +93,7 @@ static int put_in_pack(struct store *store, struct store_item *item, const void 
         return fill_packed(store, item, (struct store_place){.flags = STORE_HOLE}, 0);
     rv = open_pack(store);
     if (rv == 0)
-        rv = store_space_take(store, item, n);
+        rv = take_space(store, item, 0, n);
     if (rv != 0)
         return rv;
     place.file = store->totals.pack;
@@ -98,7 +105,7 @@ static int put_in_pack(struct store *store, struct store_item *item, const void 
     if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DENIED)
         return (rv = store_write_close_pack(store)) != 0 ? rv : place.offset > 0 ? TRY_AGAIN : REPLICA_E_IO;
     if (rv == 0 && is_paced)
-        store_behind_pack_note_append(store, place.file, place.offset, n);
+        store_behind_note_append(store, place.file, place.offset, n);
     return rv != 0 ? rv : fill_packed(store, item, place, checksum);
 }
 
@@ -108,18 +115,20 @@ static int write_packed(struct store *store, struct store_item *item, const void
     uint64_t checksum;
     int rv;
     assert(item->id.length <= REPLICA_CHUNK_SIZE);
+    store->behind.packing += is_paced ? item->id.length : 0;
     pthread_mutex_unlock(&store->lock);
     checksum = replica_chunk_checksum(0, data, (size_t)item->id.length);
     rv = is_new ? store_space_check_disk(store, REPLICA_SPACE_CACHE, item->id.length) : 0;
     pthread_mutex_lock(&store->pack_lock);
     pthread_mutex_lock(&store->lock);
-    if (rv == 0 && is_paced)
-        store_behind_pack_wait(store);
     if (rv == 0)
         do
             rv = put_in_pack(store, item, data, checksum, is_paced);
         while (rv == TRY_AGAIN);
     pthread_mutex_unlock(&store->pack_lock);
+    store->behind.packing -= is_paced ? item->id.length : 0;
+    if (rv == 0 && item->writing == 0) /* This write has overtaken any buffered copy. */
+        store_buffer_drop_all(store, item);
     return rv;
 }
 
@@ -230,9 +239,7 @@ static int write_own(struct store *store, struct store_item *item, struct store_
                                             ? REPLICA_DISK_UPDATE
                                             : REPLICA_DISK_WRITE;
     uint64_t checksum;
-    const uint64_t reserved = store_buffer_unreserve(store, store_buffer_find(store, item, chunk));
-    store_space_set_reserved(store, item, item->reserved + reserved);
-    int rv = store_space_take(store, item, n);
+    int rv = take_space(store, item, chunk, n);
     if (rv != 0)
         return rv;
     page->places[i].flags |= STORE_WRITING;
@@ -262,10 +269,10 @@ static int write_own(struct store *store, struct store_item *item, struct store_
     return item->head.missing == 0 ? store_map_finish(store, item, 0) : 0;
 }
 
-int store_write_own(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
-                    bool is_paced)
+int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data,
+                      bool is_paced)
 {
-    int rv = TRY_AGAIN;
+    int rv = store_is_small(item) ? write_packed(store, item, data, true, is_paced) : TRY_AGAIN;
     while (rv == TRY_AGAIN) {
         struct store_page *page;
         rv = await_slot(store, item, chunk, &page);
@@ -274,13 +281,6 @@ int store_write_own(struct store *store, struct store_item *item, uint32_t chunk
     }
     store->behind.has_failed = rv != 0 && rv != REPLICA_E_ABSENT;
     return rv;
-}
-
-int store_write_chunk(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
-{
-    const bool is_paced = store->behind.is_running && item->mode != REPLICA_WRITE_THROUGH;
-    return item->id.length <= REPLICA_CHUNK_SIZE ? write_packed(store, item, data, true, is_paced)
-                                                 : store_behind_receive(store, item, chunk, data);
 }
 
 /* Verifying */
@@ -295,14 +295,14 @@ static int take_chunk(struct store *store, struct store_item *item, uint32_t chu
     if (rv != 0)
         return rv;
     if (item->id.length <= REPLICA_CHUNK_SIZE) /* It is the top piece. */
-        return store_is_present(&page->places[0]) ? 0 : store_write_chunk(store, item, chunk, data);
+        return store_is_present(&page->places[0]) ? 0 : store_behind_receive(store, item, chunk, data);
     expected = page->ids[chunk % REPLICA_PAGE_CHUNKS];
     pthread_mutex_unlock(&store->lock);
     replica_merkle_chunk(data, n, &found);
     pthread_mutex_lock(&store->lock);
     if (memcmp(&found, &expected, sizeof found) != 0 && !REPLICA_MUTANT(BELIEVE_BYTES))
         return REPLICA_E_MISMATCH;
-    return store_write_chunk(store, item, chunk, data);
+    return store_behind_receive(store, item, chunk, data);
 }
 
 static int take_root(struct store *store, struct store_item *item, const struct replica_hash *ids, size_t n)

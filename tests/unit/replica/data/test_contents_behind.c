@@ -3,10 +3,9 @@
 #include "memory_contents.h"
 
 #include "replica/contents_behind.h"
+#include "replica/contents_reader.h"
 #include "replica/contents_unproven.h"
 #include "replica/contents_wipe.h"
-
-#include <sched.h>
 
 #define CHUNK  REPLICA_CHUNK_SIZE
 #define CHUNKS 8
@@ -261,7 +260,7 @@ static void *run_receiver(void *context)
     return NULL;
 }
 
-static void threads_share_a_buffer_that_is_mostly_full(void **state)
+static void run_threads(void **state, void *(*receive)(void *))
 {
     uint32_t strides[] = {1, 2, 3};
     pthread_t writers[3], receivers[3];
@@ -273,7 +272,7 @@ static void threads_share_a_buffer_that_is_mostly_full(void **state)
     begin_content();
     for (size_t i = 0; i < 3; i++) {
         assert_int_equal(pthread_create(&writers[i], NULL, run_writer, NULL), 0);
-        assert_int_equal(pthread_create(&receivers[i], NULL, run_receiver, &strides[i]), 0);
+        assert_int_equal(pthread_create(&receivers[i], NULL, receive, &strides[i]), 0);
     }
     for (size_t i = 0; i < 3; i++)
         pthread_join(receivers[i], NULL);
@@ -286,59 +285,146 @@ static void threads_share_a_buffer_that_is_mostly_full(void **state)
     teardown(&files);
 }
 
+static void threads_share_a_buffer_that_is_mostly_full(void **state)
+{
+    run_threads(state, run_receiver);
+}
+
 /* Contents of one chunk */
 
 #define HALF (CHUNK / 2)
 
-static atomic_uint small_written;
+#define PACKED (2 * DIRECT) /* small contents in the smallest window */
 
-static int write_small(uint32_t i, enum replica_write_mode mode)
+static struct replica_content_id small_id(uint32_t i)
 {
     struct replica_content_id small;
     replica_merkle_content(bytes + i, HALF, &small);
-    const int rv = replica_contents_begin(contents, &small);
-    contents->ops->buffer->set_mode(contents, &small, mode);
-    return rv != 0 ? rv
-                   : replica_contents_write(contents, &small, (struct replica_piece){REPLICA_PIECE_CHUNK, 0},
-                                            bytes + i, HALF);
+    return small;
 }
 
+static int write_small(uint32_t i, enum replica_write_mode mode)
+{
+    const struct replica_content_id small = small_id(i);
+    int rv = replica_contents_begin(contents, &small);
+    contents->ops->buffer->set_mode(contents, &small, mode);
+    if (rv == 0)
+        rv = replica_contents_write(contents, &small, (struct replica_piece){REPLICA_PIECE_CHUNK, 0},
+                                    bytes + i, HALF);
+    replica_contents_end(contents, &small);
+    return rv;
+}
+
+static void buffer_small(uint32_t n)
+{
+    for (uint32_t i = 0; i < PACKED + n; i++)
+        assert_int_equal(write_small(i, REPLICA_WRITE_BEHIND), 0);
+}
+
+static int read_small(uint32_t i)
+{
+    const struct replica_content_id small = small_id(i);
+    uint8_t data[100];
+    size_t n;
+    const int rv = replica_contents_read(contents, &small, 77, data, sizeof data, &n);
+    return rv == 0 && memcmp(data, bytes + i + 77, sizeof data) != 0 ? REPLICA_E_MISMATCH : rv;
+}
+
+static enum replica_contents_state small_state(uint32_t i)
+{
+    const struct replica_content_id small = small_id(i);
+    return replica_contents_state(contents, &small);
+}
+
+static void small_contents_are_buffered_and_commits_pass_them(void **state)
+{
+    const struct replica_content_id needed = small_id(PACKED + 2);
+    struct replica_written written;
+    (void)state;
+    buffer_small(4);
+    assert_int_equal(buffered_chunks(), 2);
+    assert_int_equal(write_small(PACKED + 1, REPLICA_WRITE_THROUGH), 0);
+    assert_int_equal(buffered_chunks(), 1);
+    assert_int_equal(replica_contents_sync(contents), 0);
+    assert_int_equal(small_state(PACKED + 1), REPLICA_CONTENTS_COMPLETE);
+    assert_int_equal(small_state(PACKED), REPLICA_CONTENTS_PARTIAL);
+    assert_int_equal(read_small(PACKED), 0);
+    replica_contents_set_capacity(contents, CHUNK); /* The space is theirs already. */
+    contents->ops->buffer->set_mode(contents, &needed, REPLICA_WRITE_THROUGH);
+    while (!replica_contents_behind_work(contents, &written))
+        replica_contents_check_invariants(contents);
+    assert_true(replica_content_id_equal(&written.chunk.content, &needed));
+    drain();
+    assert_int_equal(small_state(PACKED), REPLICA_CONTENTS_FILLED);
+    assert_int_equal(read_small(PACKED), 0);
+}
+
+static void a_small_content_is_dropped_once_it_was_read_unless_it_is_awaited(void **state)
+{
+    const struct replica_content_id awaited = small_id(PACKED + 1), opened = small_id(PACKED + 2);
+    struct replica_contents_reader *reader;
+    struct replica_chunk_name dropped;
+    uint8_t byte;
+    size_t n;
+    (void)state;
+    buffer_small(9);
+    assert_int_equal(replica_contents_reader_open(contents, &opened, &reader), 0);
+    for (uint32_t i = 1; i < 9; i++)
+        assert_int_equal(read_small(PACKED + i), 0);
+    contents->ops->buffer->set_mode(contents, &awaited, REPLICA_WRITE_AWAITED);
+    assert_false(contents->ops->buffer->drop(contents, &dropped));
+    clock_us += 500000;
+    assert_true(contents->ops->buffer->drop(contents, &dropped));
+    assert_int_equal(small_state(PACKED + 2), REPLICA_CONTENTS_ABSENT);
+    assert_int_equal(replica_contents_reader_read(reader, &byte, 1, 0, &n), REPLICA_E_ABSENT);
+    assert_int_equal(write_small(PACKED + 2, REPLICA_WRITE_BEHIND), 0);
+    assert_int_equal(replica_contents_reader_read(reader, &byte, 1, 0, &n), 0);
+    assert_int_equal(byte, bytes[PACKED + 2]);
+    replica_contents_reader_close(&reader);
+}
+
+static void nothing_remains_of_small_contents_that_are_never_written(void **state)
+{
+    const struct replica_content_id erased = small_id(PACKED), open = small_id(PACKED + 1);
+    struct replica_evicted evicted;
+    (void)state;
+    buffer_small(3);
+    assert_int_equal(replica_contents_erase(contents, &erased), 0);
+    assert_int_equal(replica_contents_begin(contents, &open), 0);
+    assert_int_equal(replica_contents_evict(contents, &open, REPLICA_RANGE_ALL, false, &evicted), 0);
+    assert_int_equal(evicted.bytes, HALF);
+    replica_contents_end(contents, &open);
+    memory_contents_fill(contents, true);
+    assert_int_equal(drain().code, REPLICA_E_NOSPACE);
+    for (uint32_t i = 0; i < 3; i++)
+        assert_int_equal(small_state(PACKED + i), REPLICA_CONTENTS_ABSENT);
+}
+
+/* Another thread may end or erase a content at any time. */
 static void *receive_small(void *context)
 {
-    for (; small_written < 2 * CHUNKS; small_written++)
-        unexpected += write_small(small_written, REPLICA_WRITE_BEHIND) != 0;
-    return context;
+    struct replica_chunk_name dropped;
+    struct replica_evicted evicted;
+    for (uint32_t n = 0; n < 5 * CHUNKS; n++) {
+        const uint32_t i = n * *(uint32_t *)context;
+        const struct replica_content_id small = small_id(i);
+        int rv = write_small(i, REPLICA_WRITE_BEHIND);
+        if (rv == 0)
+            rv = read_small(i);
+        unexpected += (rv != 0 && rv != REPLICA_E_ABSENT) || buffered_chunks() > 2;
+        clock_us += 500000;
+        (void)contents->ops->buffer->drop(contents, &dropped);
+        if (n % 4 == 0)
+            (void)replica_contents_evict(contents, &small, REPLICA_RANGE_ALL, false, &evicted);
+        else if (n % 4 == 1)
+            (void)replica_contents_erase(contents, &small);
+    }
+    return NULL;
 }
 
-/* The sync gives the receiver time to exceed the number. */
-static void expect_small_written(unsigned n)
+static void threads_share_small_contents(void **state)
 {
-    while (small_written < n)
-        sched_yield();
-    assert_int_equal(replica_contents_sync(contents), 0);
-    assert_int_equal(small_written, n);
-}
-
-static void small_contents_wait_for_the_disk_and_commits_pass_them(void **state)
-{
-    pthread_t receiver;
-    struct replica_written written;
-    void *files;
-    close_store(state);
-    setup(&files);
-    contents = ((struct fixture *)files)->contents;
-    start(2, 0);
-    assert_int_equal(pthread_create(&receiver, NULL, receive_small, NULL), 0);
-    expect_small_written(2 * DIRECT);
-    for (uint32_t i = 0; i < 4; i++)
-        assert_int_equal(write_small(100 + i, REPLICA_WRITE_THROUGH), 0);
-    expect_small_written(2 * DIRECT);
-    (void)replica_contents_behind_work(contents, &written);
-    expect_small_written(2 * DIRECT + 2);
-    replica_contents_behind_stop(contents);
-    pthread_join(receiver, NULL);
-    assert_int_equal(unexpected, 0);
-    teardown(&files);
+    run_threads(state, receive_small);
 }
 
 static void a_failed_writeback_of_a_pack_fails_the_next_sync(void **state)
@@ -367,7 +453,10 @@ int main(void)
         TEST(a_failed_writeback_fails_the_next_sync),
         TEST(after_a_failed_write_arrivals_get_the_error),
         cmocka_unit_test_setup(threads_share_a_buffer_that_is_mostly_full, open_store),
-        cmocka_unit_test_setup(small_contents_wait_for_the_disk_and_commits_pass_them, open_store),
+        cmocka_unit_test_setup(threads_share_small_contents, open_store),
+        TEST(small_contents_are_buffered_and_commits_pass_them),
+        TEST(a_small_content_is_dropped_once_it_was_read_unless_it_is_awaited),
+        TEST(nothing_remains_of_small_contents_that_are_never_written),
         TEST(a_failed_writeback_of_a_pack_fails_the_next_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

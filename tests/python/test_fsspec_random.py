@@ -177,7 +177,18 @@ def data_of(seed, size):
     return random.Random(seed).randbytes(size // 2).hex().replace("0", "\n").encode()
 
 
+def keep_order(fs):
+    """Debian's fsspec sorts a list of sources, but not the list of their targets."""
+    def expand(sources, *arguments, original=fs.expand_path, **options):
+        found = original(sources, *arguments, **options)
+        return sources if sorted(sources) == found else found
+
+    fs.expand_path = expand
+
+
 def method(subject, _, name, paths, options):
+    if name == "copy" and isinstance(paths[1], list) and not isinstance(subject, Remora):
+        keep_order(subject.fs)
     result = getattr(subject.fs, name)(*map(subject.path, paths), **options)
     if options.get("detail") is False:  # Debian's MemoryFileSystem ignores this option for a file.
         return [one["name"] if isinstance(one, dict) else one for one in result]

@@ -79,6 +79,13 @@ def test_unsorted_lists_are_paired_in_their_order(fs, volume, tmp_path):
     assert files_below(fs, f"{top}/tree") == {"a": b"a", "b": b"b"}
 
 
+def test_a_list_can_save_a_file_and_then_replace_it(fs, volume):
+    top = volume.name
+    fs.pipe({f"{top}/model": b"old", f"{top}/candidate": b"new"})
+    fs.copy([f"{top}/model", f"{top}/candidate"], [f"{top}/saved", f"{top}/model"])
+    assert files_below(fs, top) == {"saved": b"old", "model": b"new", "candidate": b"new"}
+
+
 @pytest.mark.parametrize("size", [1, 1000])  # inline, and with a content id
 def test_merged_directories_do_not_overwrite_each_other(fs, volume, size):
     top = volume.name

@@ -446,9 +446,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             edits.remove(places, recursive=recursive and maxdepth is None)
 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
-        path1, path2 = _align(path1, path2, self._strip_protocol)
-        pairing = _Pairing(self, path1)
-        AbstractFileSystem.copy(pairing, pairing.source, path2, recursive=recursive, maxdepth=maxdepth)
+        sources, targets = _align(path1, path2, self._strip_protocol)
+        pairing = _Pairing(self, sources)
+        AbstractFileSystem.copy(pairing, pairing.source, targets, recursive=recursive, maxdepth=maxdepth)
+        if targets != path2:  # The caller's order matters if one pair replaces the source of another.
+            order = {self._place(target): i for i, target in enumerate(path2)}
+            pairing.pairs.sort(key=lambda pair: order[pair[1]])
         return pairing.pairs
 
     @contextlib.contextmanager

@@ -119,7 +119,7 @@ static void newcomers_catch_up(void **state)
 /* However much each commit wrote to the map, a start does not apply all of them again. */
 static void a_restart_applies_little(void **state)
 {
-    enum { ROUNDS = 8 }; /* together more than CHECKPOINT_BYTES of sync/apply.c */
+    enum { ROUNDS = 8 }; /* together more than CHECKPOINT_BYTES of replication/apply.c */
     struct world_options options;
     struct test_three one;
     (void)state;

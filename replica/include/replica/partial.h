@@ -28,9 +28,6 @@ int replica_partial_find_tree(struct replica_kv *log, const struct replica_map *
  * written), CORRUPT, IO, NOMEM. */
 int replica_partial_add(struct replica_kv *kv, const struct replica_partial *layer,
                         const struct replica_slice *slice, struct replica_kv_batch *log);
-/* Errors: UNAVAILABLE (the layer lacks that key), CORRUPT, IO, NOMEM. */
-int replica_partial_check(struct replica_kv *log, const struct replica_id *layer,
-                          const struct replica_slice_key *key);
 /* Finds the first key that the layer lacks, apart from the catalog. Errors: NOTFOUND (it is complete), CORRUPT, IO, NOMEM. */
 int replica_partial_find_gap(struct replica_kv *log, const struct replica_id *layer,
                              struct replica_slice_key *ret_key);

@@ -1,7 +1,7 @@
 /* view.commit, view.commit_if, and view.cancel, which gives one up. view.commit_if is a method of its own, because an
  * older node would ignore new parameters of view.commit.
  *
- * The peer does all of it (gossip/quorum_writer.h). While drafts are being hashed it has nothing to tell; the
+ * The peer does all of it (quorum_writer.h). While drafts are being hashed it has nothing to tell; the
  * client is told for it that the call goes on. A commit that finds no space is tried a few more times, because
  * this node and the voters evict cached data in the background. */
 #include "services/api/fs.h"

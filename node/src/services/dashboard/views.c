@@ -7,7 +7,6 @@
 #define IDLE_MS   60000 /* somebody who reads a listing asks for its next page by then */
 #define QUORUM_MS 3000  /* that a majority of the voters has to answer; people wait for it */
 #define ALONE_MS  15000 /* until they are asked again */
-#define ID_SIZE   sizeof(((struct replica_id *)0)->bytes)
 
 struct dashboard_opening {
     struct dashboard_visitor *visitor; /* held */

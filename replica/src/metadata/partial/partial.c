@@ -129,13 +129,6 @@ static int look_up_range(struct replica_kv *log, const struct replica_id *layer,
     return rv != 0 ? rv : replica_kv_cursor_end(&cursor, partial_find_range(cursor, layer, key, ret_range));
 }
 
-int replica_partial_check(struct replica_kv *log, const struct replica_id *layer,
-                          const struct replica_slice_key *key)
-{
-    struct partial_range range;
-    return look_up_range(log, layer, key, &range);
-}
-
 int replica_partial_find_gap(struct replica_kv *log, const struct replica_id *layer,
                              struct replica_slice_key *ret_key)
 {

@@ -128,6 +128,7 @@ install(FILES ${CMAKE_CURRENT_BINARY_DIR}/remora.1.gz DESTINATION ${CMAKE_INSTAL
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/remora.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME remora
         COMPONENT remora)
 install(DIRECTORY ../docs/ DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/remora COMPONENT remora)
+install(FILES ../CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/remora COMPONENT remora)
 install(TARGETS remora_client_installed COMPONENT development)
 install(FILES include/remora/remora.h DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/remora COMPONENT development)
 install(FILES ${CMAKE_CURRENT_BINARY_DIR}/remora-client.pc DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)

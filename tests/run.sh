@@ -81,8 +81,10 @@ run_part() {
         ctest --test-dir build/release --output-on-failure --no-tests=error -R '^sim.mutants$'
         ;;
     differential)
-        export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15
-        check release -R '^integration.(python|test_.*_(differential|random))$'
+        export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15 REMORA_TEST_SEED="$REMORA_SEED"
+        check release -R '^integration.(python|test_mount_shared_programs|test_.*_(differential|random))$'
+        export REMORA_TEST_LONG=1 REMORA_PODS=200
+        check release -R '^integration.test_claims_random$'
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
     timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
@@ -110,7 +112,8 @@ run_part() {
         ;;
     kernel)
         build release
-        sh tests/kernel.sh build/release tests/integration/test_mount.py tests/integration/test_mount_writing.py
+        sh tests/kernel.sh build/release tests/integration/test_mount.py tests/integration/test_mount_writing.py \
+            tests/integration/test_mount_shared_bytes.py:StalePages
         ;;
     kernel-?)
         build release
@@ -268,6 +271,7 @@ for part in $parts; do
     fi
 done
 python3 tests/skipped.py $log
+[ $gate = no ] || ! grep -E 'minio is not installed|needs (libfuse3|root|the previous)' $log || failed="$failed prerequisites"
 [ "$parts" != quick ] || echo "=== skipped: most integration tests, the larger simulations, the linters and the sanitizers; sh .ci/run adds them"
 [ -z "$failed" ] || {
     echo "=== failed:$failed" >&2

@@ -75,7 +75,6 @@ class Claims(unittest.TestCase):
             with self.assertRaisesRegex(AssertionError, "read-only"):
                 cluster[2].cli("put", "pvc-taken", __file__, "/g")
 
-    @remora.full("it restarts voters of two releases")
     @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
     def test_beside_the_previous_release(self):
         cluster = BucketCluster(3, DEFAULT)

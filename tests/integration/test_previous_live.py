@@ -113,6 +113,7 @@ class LiveUpgrade(unittest.TestCase):
             for name in "named", "log":
                 self.assertTrue(self.voters[0].cli("cat", machine.node.name, name).stdout == read(f"{machine.private}/{name}.expected"), name)
         self.assertEqual(int(self.voters[0].cli("cat", "jobs", "/counter").stdout), sum(machine.rounds["count"] for machine in self.machines))
+        self.voters[0].cli("volume", "bucket", "jobs", "--wait")
 
 
 if __name__ == "__main__":

@@ -39,7 +39,7 @@ def problems(text):
 
 class Commands(unittest.TestCase):
     def test_pages_and_messages(self):
-        patterns = "README.md", "docs/**/*.md", "docs/**/*.yml", "*/src/**/*.c", "node/python/src/**/*.py"
+        patterns = "README.md", "docs/**/*.md", "docs/**/*.yml", "*/src/**/*.[ch]", "node/src/**/*.js", "node/helm/**/*.*", "node/python/src/**/*.py"
         found = [f"{path.relative_to(ROOT)}: {problem}" for pattern in patterns for path in ROOT.glob(pattern)
                  for problem in problems(path.read_text(encoding="utf-8"))]
         self.assertFalse(found, "\n" + "\n".join(found))

@@ -153,6 +153,19 @@ class Wheel(unittest.TestCase):
     def test_debian_13_as_root(self):
         self.run_first_session(13, as_user=False)
 
+    def test_a_node_whose_files_pip_has_replaced_keeps_a_new_mount(self):
+        with roots.fresh(13) as root:
+            root.install("python3-venv")
+            output = root.run("""python3 -m venv env; . env/bin/activate
+                install() { pip install -q --no-index --no-deps --force-reinstall /files/*manylinux*.whl; }
+                start() { remora node --keep-mounts >>log 2>&1 & remora wait; }
+                install; start; install
+                trap 'kill $!; wait' EXIT
+                remora volume create -q v; remora mount v mounted; echo written >mounted/f
+                exec 3<mounted; kill $!; wait; start 3<&-
+                cat /dev/fd/3/f; exec 3<&-; remora umount mounted""", WITH_FILES, "--private-network")
+            self.assertIn("\nwritten\n", output)
+
     def test_other_ways_to_install_it_find_the_libraries(self):
         with roots.fresh(12) as root:
             root.install("python3-venv")

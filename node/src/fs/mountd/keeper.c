@@ -1,5 +1,6 @@
 #include "fs/mountd/keeper.h"
 #include "fs/mountd/server.h"
+#include "platform/process/self.h"
 #include "platform/process/syscalls.h"
 
 #include <errno.h>
@@ -47,14 +48,14 @@ void mountd_keeper_enter(int argc, char **argv)
 
 static int spawn_keeper(int listener)
 {
-    char name[] = KEEPER_NAME, *arguments[] = {name, NULL};
+    char name[] = KEEPER_NAME;
     posix_spawn_file_actions_t actions;
     pid_t pid;
     int error;
     posix_spawn_file_actions_init(&actions);
     error = posix_spawn_file_actions_adddup2(&actions, listener, STDIN_FILENO);
     if (error == 0)
-        error = posix_spawn(&pid, "/proc/self/exe", &actions, NULL, arguments, environ);
+        error = node_self_spawn(name, &actions, NULL, &pid);
     posix_spawn_file_actions_destroy(&actions);
     if (error == 0)
         (void)waitpid(pid, NULL, 0);

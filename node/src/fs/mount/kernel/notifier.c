@@ -4,6 +4,7 @@
 #include "fs/mountd/client.h"
 #include "fs/mountd/wire.h"
 #include "platform/process/loop.h"
+#include "platform/process/self.h"
 #include "replica/path.h"
 
 #include <assert.h>
@@ -115,7 +116,7 @@ void mount_notifier_enter(int argc, char **argv)
 /* In a session of its own, so that a signal to the node's process group does not end both at once. */
 static void start_child(void)
 {
-    char name[] = MOUNTD_NOTIFIER_NAME, *arguments[] = {name, NULL};
+    char name[] = MOUNTD_NOTIFIER_NAME;
     posix_spawn_file_actions_t actions;
     posix_spawnattr_t attributes;
     int ends[2];
@@ -125,7 +126,7 @@ static void start_child(void)
     posix_spawnattr_init(&attributes);
     if (posix_spawn_file_actions_adddup2(&actions, ends[1], STDIN_FILENO) == 0 &&
         posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID) == 0 &&
-        posix_spawn(&child.pid, "/proc/self/exe", &actions, &attributes, arguments, environ) == 0)
+        node_self_spawn(name, &actions, &attributes, &child.pid) == 0)
         child.socket = ends[0];
     else
         close(ends[0]);

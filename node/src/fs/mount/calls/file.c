@@ -330,7 +330,8 @@ void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t 
     info->keep_cache = id == inode->number && has_current_pages(mount, inode, info->fh);
     info->noflush = mount->options.read_only && !mount->options.shared;
     info->direct_io = mount_direct_suits(mount, inode, info);
-    info->direct_io |= copy == 0 && mount_weights_bypass_cache(req, inode);
+    if (copy == 0 && mount_weights_bypass_cache(req, inode))
+        info->direct_io = 1;
     if (info->flags & O_TRUNC)
         truncate_opened(req, inode, info);
     else

@@ -552,7 +552,7 @@ unsigned mount_shared_dentries_check(struct node_mount *mount, const struct moun
     pthread_mutex_lock(&mount->inodes.lock);
     for (size_t i = 0; (dentry = dentry_at(walk, i)) != NULL; i++)
         if (is_name_outdated(mount, dentry)) {
-            parts |= MOUNT_WALK_PATH | (dentry->is_hashed ? 0 : MOUNT_WALK_DROPPED);
+            parts |= MOUNT_WALK_PATH | (dentry->is_hashed ? 0U : MOUNT_WALK_DROPPED);
             list_outdated(mount->shared.dentries, dentry);
         }
     for (size_t i = 0; i < 2; i++)

@@ -54,6 +54,7 @@ class Usage(Errors):
                 ("--voters: a volume cannot have 2 voters", "volume", "create", "v", "--voters", "2"), ("--voters: a volume cannot have 11 voters", "volume", "create", "v", "--voters", "11"),
                 ("--set: a volume cannot have 2 voters", "volume", "voters", "v", "--set", "n1,n2"),
                 ('unknown command "nothing"', "help", "nothing"), ("did you mean `remora volume put`", "help", "volume", "putt"),
+                ("`remora restore`, or `remora tag VOL@X TAG --force`", "rollback", "v"), ("`remora log` works on a whole volume", "log", "v@t"),
                 ("did you mean `remora volume list`", "list"), ("`remora volume list` lists the volumes", "volume", "ls"),
                 ("-v is missing: remora run -v weights:/models -- COMMAND", "run", "weights:/models", "--", "ls"),
                 ("did you mean `remora volume get`", "volume", "gte", "v"), ("did you mean `remora cp`", "copy", "v", "a", "b"), ('".." is not allowed', "cat", "v", "a/../b"), ("each component 255", "ls", "v", "x" * 256),

@@ -173,6 +173,7 @@ class OneNode(unittest.TestCase):
                 self.refused("read-only, because it shows s3://bucket/ro", *words, code=1)
         self.out("volume", "create", "plain")
         self.refused("remora import", "cp", "s3://bucket/ro/f", "plain:/f")
+        self.refused("`remora import plain s3://bucket/ro /model`", "cp", "-r", "s3://bucket/ro", "plain:/model")
         self.refused("remora import", "volume", "clone", "ro@t", "clone")
         self.refused("has no origin", "volume", "set", "plain", "--refresh", "1m")
         self.assertEqual({request.method for request in self.cluster.proxy.requests} - {"HEAD"}, {"GET"})

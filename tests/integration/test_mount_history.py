@@ -2,12 +2,13 @@
 import json
 import os
 import re
-import shlex
 import shutil
 import subprocess
 import sys
+import time
 import unittest
 
+import remora
 from shared_mounts import SharedMounts, read, write
 from test_mount import FUSE, mounted
 
@@ -45,23 +46,81 @@ class History(SharedMounts):
             file.write(b"rest")
         self.assertIn(b"may be from the middle of a write", self.cli("restore", "f").stderr)
 
-    def test_a_restore_names_the_version_before_a_recursive_removal(self):
-        os.makedirs(f"{self.a}/d/sub")
-        for name in "1", "2", "sub/3":
-            write(f"{self.a}/d/{name}", name.encode())
-        write(f"{self.b}/dd", b"unrelated")
-        os.unlink(f"{self.a}/dd")
+    def fill(self, top, names=("1", "2", "sub/3", "sub/deep/4")):
+        for name in names:
+            os.makedirs(os.path.dirname(f"{self.a}/{top}/{name}"), exist_ok=True)
+            write(f"{self.a}/{top}/{name}", name.encode())
+        return {name: name.encode() for name in names}
+
+    def files(self, top):
+        top = f"{self.b}/{top}"
+        return {os.path.relpath(f"{at}/{name}", top): read(f"{at}/{name}") for at, _, names in os.walk(top) for name in names}
+
+    def test_a_recursive_removal_is_restored_by_one_command(self):
+        files = self.fill("tmp") | {"soft": b"1", "hard": b"2"}
+        os.symlink("1", f"{self.a}/tmp/soft")
+        os.link(f"{self.a}/tmp/2", f"{self.a}/tmp/hard")
+        os.chmod(f"{self.a}/tmp/1", 0o750)
+        os.rename(f"{self.a}/tmp", f"{self.a}/d")
+        for _ in range(2):
+            os.unlink(f"{self.a}/d/1")
+            write(f"{self.b}/dd", b"unrelated")
+            os.unlink(f"{self.a}/dd")
+            shutil.rmtree(f"{self.a}/d")
+            message = self.cli("restore", "d").stderr
+            self.assertEqual((self.files("d"), os.listdir(self.b)), (files, ["d"]))
+            self.assertEqual((os.readlink(f"{self.b}/d/soft"), os.stat(f"{self.b}/d/1").st_mode & 0o777), ("1", 0o750))
+            self.assertIn(b"includes 8 entries", message)
+            self.assertNotIn(b"warning", message)
+
+    def test_a_subdirectory_is_restored_alone_and_newer_entries_are_kept(self):
+        self.fill("d")
         shutil.rmtree(f"{self.a}/d")
-        warning = self.cli("restore", "d").stderr.decode()
-        self.assertIn("earlier commits had already removed 4 of its entries", warning)
-        self.cluster[1].cli(*shlex.split(re.search("`remora (.*)`", warning)[1]))
-        self.assertEqual([read(f"{self.b}/d/{name}") for name in ("1", "2", "sub/3")], [b"1", b"2", b"sub/3"])
+        self.cli("restore", "d/sub")
+        self.assertEqual(sorted(self.files("d")), ["sub/3", "sub/deep/4"])
+        shutil.rmtree(f"{self.a}/d/sub")
+        for name in "1", "sub":
+            write(f"{self.a}/d/{name}", b"new")
+        self.assertIn(b"existing entries were kept", self.cli("restore", "d").stderr)
+        self.assertEqual(self.files("d"), {"1": b"new", "2": b"2", "sub": b"new"})
+
+    def test_a_step_of_a_removal_can_be_a_whole_tree(self):
+        files = self.fill("d", ["1", "other/2", "sub/3", "sub/deep/4"])
+        self.cli("rm", "-r", "d/sub", "d/other")
+        self.cli("rm", "-r", "d")
+        self.assertNotIn(b"warning", self.cli("restore", "d").stderr)
+        self.assertEqual(self.files("d"), files)
+
+    def test_a_file_that_was_removed_before_a_write_stays_removed(self):
+        self.fill("d", ["old"])
+        os.unlink(f"{self.a}/d/old")
+        files = self.fill("d")
+        shutil.rmtree(f"{self.a}/d")
+        self.assertIn(b"earlier commits had already removed 1 of its entries", self.cli("restore", "d").stderr)
+        self.assertEqual(self.files("d"), files)
+
+    def test_a_purged_file_stays_removed(self):
+        self.fill("d", ["secret", "f"])
+        self.cli("purge", "d/secret")
+        shutil.rmtree(f"{self.a}/d")
+        self.cli("restore", "d")
+        self.assertEqual(self.files("d"), {"f": b"f"})
+
+    @remora.full("waits for a minute")
+    def test_a_file_that_was_removed_before_a_pause_stays_removed(self):
+        self.fill("d", ["old", "f"])
+        os.unlink(f"{self.a}/d/old")
+        time.sleep(62)
+        shutil.rmtree(f"{self.a}/d")
+        self.cli("restore", "d")
+        self.assertEqual(self.files("d"), {"f": b"f"})
 
     def test_the_suggested_command_keeps_a_name_with_shell_syntax_as_one_word(self):
         name = "Bob's $HOME; runs"
         os.mkdir(f"{self.a}/{name}")
         write(f"{self.a}/{name}/f", b"data")
-        shutil.rmtree(f"{self.a}/{name}")
+        os.unlink(f"{self.b}/{name}/f")
+        os.rmdir(f"{self.a}/{name}")
         command = re.search("`remora (.*)`", self.cli("restore", name).stderr.decode())[1]
         self.cluster[1].cli(*subprocess.check_output(f"printf '%s\\n' {command}", shell=True, text=True).splitlines())
         self.assertEqual(read(f"{self.b}/{name}/f"), b"data")

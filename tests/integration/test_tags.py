@@ -122,7 +122,7 @@ class OneNode(remora.AloneTest):
         log = answer(node, "log", "v")["commits"]
         self.assertEqual([(commit["tag_action"], commit["tag"]) for commit in log[:4]],
                          [("delete", "previous"), ("move", "stable"), ("create", "previous"), ("", "")])
-        self.assertIn(b"moved tag stable", node.cli("log", "v").stdout)
+        self.assertIn(b"set tag stable", node.cli("log", "v").stdout)
 
     def test_a_tag_records_its_source(self):
         node = self.node

@@ -291,8 +291,10 @@ static void unknown_verb(const struct cli_verb *verbs, size_t verbs_n, const cha
             node_guess_consider(&guess, blank + 1, verbs[i].name);
     }
     if (guess.text[0] != '\0')
-        snprintf(ret_message, CLI_MESSAGE_MAX, "unknown command \"%.200s\"; did you mean `remora %s`?", word,
-                 guess.text);
+        snprintf(ret_message, CLI_MESSAGE_MAX, "unknown command \"%.200s\"; did you mean `remora %s`%s?",
+                 word, guess.text,
+                 strcmp(word, "rollback") == 0 ? ", or `remora tag VOL@X TAG --force` to move a tag back"
+                                               : "");
     else
         snprintf(ret_message, CLI_MESSAGE_MAX, "unknown command \"%.200s\"; see `remora help`", word);
 }
@@ -378,9 +380,14 @@ static int check_upload(struct parser *parser)
     size_t n = copies(args->verb) && args->words_n == 2 ? cli_path_after_volume(args->words[1], &path) : 0;
     if (n == 0 || args->words[1][n] != ':' || strchr(args->words[0], ':') != NULL)
         return 0;
-    snprintf(parser->message, CLI_MESSAGE_MAX,
-             "`remora put %.*s %.200s %.200s` uploads local files to a volume; usage: remora %s %s", (int)n,
-             args->words[1], args->words[0], path, args->verb->name, args->verb->arguments);
+    if (args->origin != NULL)
+        snprintf(parser->message, CLI_MESSAGE_MAX,
+                 "`remora import %.*s %.200s /%.200s` copies objects to a volume", (int)n, args->words[1],
+                 args->origin, path + strspn(path, "/"));
+    else
+        snprintf(parser->message, CLI_MESSAGE_MAX,
+                 "`remora put %.*s %.200s %.200s` uploads local files to a volume; usage: remora %s %s",
+                 (int)n, args->words[1], args->words[0], path, args->verb->name, args->verb->arguments);
     return -1;
 }
 

@@ -660,7 +660,7 @@ const struct cli_verb CLI_VERBS[] = {
      "`restore VOL PATH...` restores single paths.\n"
      "Without --at, restores the previous state: the last version of a deleted file, the previous version\n"
      "of an overwritten file, or what a deleted directory contained at its removal, except entries that\n"
-     "exist again. It warns if earlier commits had emptied the directory, or if it skips an empty version.\n"
+     "exist again. `rm -r` in a mount counts as one removal. It warns if it skips an empty version.\n"
      "No file data is copied. `remora log VOL PATH` lists the retained versions of a file.",
      RESTORE, 1, -1, cli_verb_restore},
     {"purge", "VOL [PATH]", "erase a file and all its versions from all nodes and the bucket",

@@ -4,7 +4,8 @@
 
 #include "tools/cli/cli.h"
 
-/* Warns if there are any. path: in the volume that the command's first word names; removal: the id of the commit that removed it. */
-void cli_removals_warn_of_earlier(struct cli *cli, const char *path, const char *removal);
+/* Restores a directory in the command's view, with the entries that these commits removed, and returns an exit code. Existing
+ * entries are kept. removal: the id of the commit that removed the directory. */
+int cli_removals_undo(struct cli *cli, const char *path, const char *removal);
 
 #endif

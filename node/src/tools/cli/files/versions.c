@@ -202,22 +202,7 @@ static int refuse_tree(struct cli *cli, const char *path)
 /* A directory, with all that was in it when it was removed. */
 static int restore_tree(struct cli *cli, const char *path, const char *removal)
 {
-    struct cli_value *result = NULL;
-    uint64_t kept;
-    int code;
-    if (removal[0] == '\0')
-        return refuse_tree(cli, path);
-    code = cli_call_method(
-        cli, "fs.restore",
-        FIELDS(field_id("view", cli->view.id), field_text("path", path), field_text("at", removal)), &result);
-    kept = cli_value_number(result, "kept");
-    if (kept > 0)
-        cli_warn("%s: existing entries were kept (%llu); to replace a file, specify its path", path,
-                 (unsigned long long)kept);
-    if (code == 0)
-        cli_removals_warn_of_earlier(cli, path, removal);
-    cli_value_destroy(&result);
-    return code;
+    return removal[0] == '\0' ? refuse_tree(cli, path) : cli_removals_undo(cli, path, removal);
 }
 
 /* given: by --at; "": what was there before. */

@@ -16,7 +16,9 @@ static void describe_commit(const struct cli_value *commit, char *ret_text, size
     const uint64_t paths = cli_value_number(commit, "paths");
     const char *tag = cli_value_label(commit, "tag");
     const char *action = cli_value_label(commit, "tag_action");
-    if (tag[0] != '\0')
+    if (tag[0] != '\0' && strcmp(action, "move") == 0) /* `tag --force` also creates tags. */
+        snprintf(ret_text, size, "set tag %s", tag);
+    else if (tag[0] != '\0')
         snprintf(ret_text, size, "%s%s tag %s", action, strcmp(action, "part") == 0 ? " of" : "d", tag);
     else if (action[0] != '\0')
         snprintf(ret_text, size, "removed unused tag data");
@@ -72,10 +74,13 @@ static int list_commits(struct cli *cli, const char *volume)
 
 int cli_verb_log(struct cli *cli)
 {
+    const char *volume = cli->args.words[0];
+    if (strchr(volume, '@') != NULL)
+        return cli_fail(CLI_REFUSED, "%s: `remora log` works on a whole volume; omit the \"@\" part", volume);
     int code = cli_connect(cli);
     if (code != 0)
         return code;
     if (cli_flag(cli, "lost") || cli->args.words_n > 1)
-        return cli_versions_list(cli, cli->args.words[0], cli->args.words_n > 1 ? cli->args.words[1] : NULL);
-    return list_commits(cli, cli->args.words[0]);
+        return cli_versions_list(cli, volume, cli->args.words_n > 1 ? cli->args.words[1] : NULL);
+    return list_commits(cli, volume);
 }

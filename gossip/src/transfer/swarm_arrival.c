@@ -162,8 +162,8 @@ static void answer_filled(const struct swarm_waiter *waiter, struct gossip_updat
 bool swarm_arrival_finish_if_filled(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                     struct gossip_update *update)
 {
-    if (swarm_buffer_settle_small(swarm,
-                                  fetch)) /* This comes first, because the write may end at any time. */
+    /* This comes first, because the write may end at any time. */
+    if (swarm_buffer_settle_small(swarm, fetch))
         return true;
     if (replica_contents_transfer_state(swarm->contents, &fetch->content) < REPLICA_CONTENTS_FILLED &&
         !(REPLICA_MUTANT(BUFFERED_IS_STORED) && fetch->large != NULL &&

@@ -3,6 +3,7 @@
 #include "daemon/shell/node.h"
 #include "gossip/answer.h"
 #include "gossip/swarm_report.h"
+#include "replica/contents_buffer.h"
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/number.h"
@@ -111,6 +112,10 @@ static void on_progress(struct request *request, struct gossip_progress progress
         request->present_bytes = present;
         request->is_unreached = false;
     }
+    /* Waiting for this node's disk is no failure of the sources. */
+    if (replica_contents_buffer_bytes(node_get_contents(queue->node), &request->content, REPLICA_RANGE_ALL) >
+        0)
+        queue->progress_ms = node_now_ms();
     if (options->timeout_ms > 0 && (request->is_unreached || options->is_timeout_strict) &&
         has_timed_out(queue)) {
         struct replica_buffer reason = {.size = 0};

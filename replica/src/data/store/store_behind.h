@@ -28,7 +28,7 @@ struct store_buffered {
 
 struct store_buffer {
     struct replica_table chunks;
-    struct replica_list awaited, others; /* the queues for the disk */
+    struct replica_list awaited_small, awaited, others; /* the queues for the disk, by priority */
     struct replica_list unread, consumed, spares;
     /* These four are sums of costs. */
     uint64_t reads; /* chunks that were read for the first time */

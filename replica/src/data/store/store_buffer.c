@@ -36,15 +36,18 @@ struct store_buffered *store_buffer_find(const struct store *store, const struct
 
 /* Lists */
 
-static struct replica_list *queue_of(struct store *store, enum replica_write_mode mode)
+static struct replica_list *queue_of(struct store *store, const struct store_item *item,
+                                     enum replica_write_mode mode)
 {
-    return mode == REPLICA_WRITE_BEHIND ? &store->buffer.others : &store->buffer.awaited;
+    if (mode == REPLICA_WRITE_BEHIND)
+        return &store->buffer.others;
+    return store_is_small(item) ? &store->buffer.awaited_small : &store->buffer.awaited;
 }
 
 /* A small content that a commit needs goes before those of a `warm`. */
 static void enqueue(struct store *store, struct store_buffered *buffered, enum replica_write_mode mode)
 {
-    struct replica_list *queue = queue_of(store, mode);
+    struct replica_list *queue = queue_of(store, buffered->item, mode);
     const bool is_first = mode == REPLICA_WRITE_THROUGH && store_is_small(buffered->item);
     replica_list_insert(queue, is_first ? queue->first : NULL, &buffered->link);
     store->buffer.awaited_bytes += mode == REPLICA_WRITE_BEHIND ? 0 : buffered->cost;
@@ -55,7 +58,7 @@ static bool dequeue(struct store *store, struct store_buffered *buffered)
 {
     if (!replica_list_is_linked(&buffered->link))
         return false;
-    replica_list_remove(queue_of(store, buffered->item->mode), &buffered->link);
+    replica_list_remove(queue_of(store, buffered->item, buffered->item->mode), &buffered->link);
     store->buffer.awaited_bytes -= buffered->item->mode == REPLICA_WRITE_BEHIND ? 0 : buffered->cost;
     return true;
 }
@@ -63,7 +66,9 @@ static bool dequeue(struct store *store, struct store_buffered *buffered)
 struct store_buffered *store_buffer_next(const struct store *store)
 {
     const struct store_buffer *buffer = &store->buffer;
-    const struct replica_list *queue = buffer->awaited.n > 0 ? &buffer->awaited : &buffer->others;
+    const struct replica_list *queue = buffer->awaited_small.n > 0 ? &buffer->awaited_small
+                                       : buffer->awaited.n > 0     ? &buffer->awaited
+                                                                   : &buffer->others;
     return REPLICA_ITEM(queue->first, struct store_buffered, link);
 }
 
@@ -319,13 +324,13 @@ static struct replica_buffer_status get_buffer_status(struct replica_contents *c
 
 void store_buffer_set_mode(struct store *store, struct store_item *item, enum replica_write_mode mode)
 {
-    struct replica_list *from = queue_of(store, item->mode);
+    struct replica_list *from = queue_of(store, item, item->mode);
     if (item->buffered > 0 && store_is_small(item) && mode != item->mode) {
         struct store_buffered *buffered = store_buffer_find(store, item, 0);
         set_consumed(&store->buffer, buffered, false);
         if (dequeue(store, buffered))
             enqueue(store, buffered, mode);
-    } else if (item->buffered > 0 && from != queue_of(store, mode)) {
+    } else if (item->buffered > 0 && from != queue_of(store, item, mode)) {
         REPLICA_LIST_EACH (struct store_buffered, buffered, from, link)
             if (buffered->item == item && dequeue(store, buffered))
                 enqueue(store, buffered, mode);

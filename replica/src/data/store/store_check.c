@@ -108,6 +108,8 @@ static void check_buffer(const struct store_buffer *buffer)
     uint64_t awaited = 0, consumed = 0;
     REPLICA_LIST_EACH (const struct store_buffered, buffered, &buffer->awaited, link)
         awaited += buffered->cost;
+    REPLICA_LIST_EACH (const struct store_buffered, buffered, &buffer->awaited_small, link)
+        awaited += buffered->cost;
     REPLICA_LIST_EACH (const struct store_buffered, buffered, &buffer->consumed, consumed)
         consumed += buffered->cost;
     assert(awaited == buffer->awaited_bytes);

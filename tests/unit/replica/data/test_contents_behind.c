@@ -359,6 +359,21 @@ static void small_contents_are_buffered_and_commits_pass_them(void **state)
     assert_int_equal(read_small(PACKED), 0);
 }
 
+static void an_awaited_small_content_passes_the_chunks_of_a_large_one(void **state)
+{
+    const struct replica_content_id small = small_id(PACKED);
+    struct replica_written written;
+    (void)state;
+    buffer_small(1);
+    contents->ops->buffer->set_mode(contents, &id, REPLICA_WRITE_AWAITED);
+    write_chunks(0, 4);
+    contents->ops->buffer->set_mode(contents, &small, REPLICA_WRITE_AWAITED);
+    while (!replica_contents_behind_work(contents, &written))
+        replica_contents_check_invariants(contents);
+    assert_int_equal(small_state(PACKED), REPLICA_CONTENTS_FILLED);
+    assert_int_equal(buffered_chunks(), 4);
+}
+
 static void a_small_content_is_dropped_once_it_was_read_unless_it_is_awaited(void **state)
 {
     const struct replica_content_id awaited = small_id(PACKED + 1), opened = small_id(PACKED + 2);
@@ -455,6 +470,7 @@ int main(void)
         cmocka_unit_test_setup(threads_share_a_buffer_that_is_mostly_full, open_store),
         cmocka_unit_test_setup(threads_share_small_contents, open_store),
         TEST(small_contents_are_buffered_and_commits_pass_them),
+        TEST(an_awaited_small_content_passes_the_chunks_of_a_large_one),
         TEST(a_small_content_is_dropped_once_it_was_read_unless_it_is_awaited),
         TEST(nothing_remains_of_small_contents_that_are_never_written),
         TEST(a_failed_writeback_of_a_pack_fails_the_next_sync),

@@ -16,6 +16,8 @@
 #define BATCH_MAX    64
 #define YIELD_CHUNKS 4
 #define YIELD_US_MAX 2000000
+/* On a slow disk, the pack gets this part of the window: one batch. With less, no batch would start. */
+#define SYNCED_PARTS (2 * QUEUED_PARTS)
 /* Only on a disk with a larger window do arrivals pass the buffered chunks. The writing threads alone could not catch up there. */
 #define PASSING_CHUNKS 128
 /* A write that takes this long has waited for the journal, or for other programs' dirty pages. Arrivals then avoid the
@@ -90,15 +92,27 @@ static uint64_t count_unwritten(const struct store_behind *behind, uint64_t file
     return n;
 }
 
-/* Each commit syncs the pack, so its limit starts low: the first window is only a guess. Chunks of large contents do not
- * count, because the buffer keeps the window full of them. */
-static bool is_pack_behind(const struct store *store)
+/* Every sync writes all that is dirty in the pack, and a commit waits for several syncs in a row. The limit starts low,
+ * because the first window is only a guess. */
+static uint64_t pack_window_chunks(const struct store *store)
 {
     const struct store_behind *behind = &store->behind;
     const uint64_t first = replica_max(behind->options.window / PACK_PARTS / REPLICA_CHUNK_SIZE, WINDOW_MIN);
     const uint64_t most =
         replica_min(window_chunks(behind), first + behind->batches_begun - behind->batches.n);
-    const uint64_t limit = replica_excess(most, behind->packing / REPLICA_CHUNK_SIZE);
+    if (!store_buffer_is_bottleneck(store))
+        return most;
+    /* fsync also waits for writeback that starts after it, so it would follow the appends until the pack is full. */
+    if (behind->syncing != 0 && behind->syncing == store->totals.pack)
+        return 0;
+    return replica_clamp(behind->window / SYNCED_PARTS / REPLICA_CHUNK_SIZE, 1, most);
+}
+
+/* Chunks of large contents do not count, because the buffer keeps the window full of them. */
+static bool is_pack_behind(const struct store *store)
+{
+    const struct store_behind *behind = &store->behind;
+    const uint64_t limit = replica_excess(pack_window_chunks(store), behind->packing / REPLICA_CHUNK_SIZE);
     return behind->dirty_n + behind->started_n >= limit &&
            count_unwritten(behind, store->totals.pack) >= limit;
 }
@@ -256,6 +270,24 @@ static bool is_in_batch(const struct store_behind *behind, uint64_t file, uint64
             if (batch->chunks[i].file == file)
                 return true;
     return false;
+}
+
+static void set_syncing(struct store *store, uint64_t file)
+{
+    pthread_mutex_lock(&store->lock);
+    store->behind.syncing = file;
+    wake_thread(store);
+    pthread_mutex_unlock(&store->lock);
+}
+
+int store_behind_sync(struct store *store, uint64_t file)
+{
+    char path[STORE_PATH_MAX];
+    store_file_path(file, path);
+    set_syncing(store, file);
+    const int rv = store_file_sync_path(store, path);
+    set_syncing(store, 0);
+    return rv;
 }
 
 int store_behind_check_sync(struct store *store, uint64_t file)

@@ -78,6 +78,7 @@ struct store_behind {
     size_t first, dirty_n;
     size_t writing_n, started_n; /* chunks on their way into the page cache, and out of it */
     uint64_t packing;            /* bytes on their way into the pack */
+    uint64_t syncing;            /* the file that is being synced; 0: none */
     struct replica_list batches;
     uint64_t batches_begun;
 };
@@ -90,6 +91,8 @@ bool store_behind_is_overdrawn(const struct store *store);
 int store_behind_receive(struct store *store, struct store_item *item, uint32_t chunk, const void *data);
 void store_behind_note_append(struct store *store, uint64_t pack, uint64_t offset, size_t n);
 void store_behind_note_dirty(struct store *store, uint64_t file, uint32_t chunk);
+/* Syncs a file. The caller holds sync_lock, and not the lock. */
+int store_behind_sync(struct store *store, uint64_t file);
 /* Call it after a sync of the file, whose error a writeback may have taken. Returns the store's failure. No lock is held. */
 int store_behind_check_sync(struct store *store, uint64_t file);
 

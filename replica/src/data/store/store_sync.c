@@ -106,10 +106,8 @@ static int sync_files(struct store *store, struct files_due *due)
         return 0;
     qsort(due->numbers, due->n, sizeof *due->numbers, compare_numbers);
     for (size_t i = 0; rv == 0 && i < due->n; i++) {
-        char path[STORE_PATH_MAX];
-        store_file_path(due->numbers[i], path);
         if ((i == 0 || due->numbers[i] != due->numbers[i - 1]) && !REPLICA_MUTANT(RECORD_BEFORE_DATA_SYNCED))
-            rv = store_file_sync_path(store, path);
+            rv = store_behind_sync(store, due->numbers[i]);
         if (rv == 0)
             rv = store_behind_check_sync(store, due->numbers[i]);
         misses = misses || rv == REPLICA_E_NOTFOUND;

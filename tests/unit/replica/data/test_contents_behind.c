@@ -453,6 +453,59 @@ static void a_failed_writeback_of_a_pack_fails_the_next_sync(void **state)
     assert_int_equal(replica_contents_sync(contents), REPLICA_E_IO);
 }
 
+static const struct replica_disk_ops *plain_ops;
+
+static int drain_and_sync(struct replica_disk *disk, int file)
+{
+    disk->ops = plain_ops;
+    drain();
+    return disk->ops->sync(disk, file);
+}
+
+static void a_pack_on_a_slow_disk_does_not_grow_during_its_sync(void **state)
+{
+    struct replica_disk *disk = memory_contents_disk(contents);
+    struct replica_disk_ops ops = *disk->ops;
+    (void)state;
+    buffer_small(4);
+    clock_us += 500000;
+    ops.sync = drain_and_sync;
+    plain_ops = disk->ops;
+    disk->ops = &ops;
+    assert_int_equal(replica_contents_sync(contents), 0);
+    assert_ptr_equal(disk->ops, plain_ops);
+    assert_int_equal(replica_contents_buffer_status(contents).written, 0);
+    drain();
+    assert_int_equal(replica_contents_buffer_status(contents).written, 4 * HALF);
+}
+
+/* The other threads work while this one waits. */
+static int drain_and_await(struct replica_disk *disk, int file, uint64_t offset, uint64_t n)
+{
+    disk->ops = plain_ops;
+    drain();
+    return disk->ops->await_write_back(disk, file, offset, n);
+}
+
+static void a_pack_on_a_slow_disk_has_only_one_unwritten_batch(void **state)
+{
+    struct replica_disk *disk = memory_contents_disk(contents);
+    struct replica_disk_ops ops = *disk->ops;
+    struct replica_written written;
+    (void)state;
+    buffer_small(4);
+    clock_us += 500000;
+    assert_false(replica_contents_behind_work(contents, &written));
+    ops.await_write_back = drain_and_await;
+    plain_ops = disk->ops;
+    disk->ops = &ops;
+    assert_false(replica_contents_behind_work(contents, &written));
+    assert_ptr_equal(disk->ops, plain_ops);
+    assert_int_equal(replica_contents_buffer_status(contents).written, 0);
+    drain();
+    assert_int_equal(replica_contents_buffer_status(contents).written, 4 * HALF);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, open_store, close_store)
 
 int main(void)
@@ -473,6 +526,8 @@ int main(void)
         TEST(an_awaited_small_content_passes_the_chunks_of_a_large_one),
         TEST(a_small_content_is_dropped_once_it_was_read_unless_it_is_awaited),
         TEST(nothing_remains_of_small_contents_that_are_never_written),
+        TEST(a_pack_on_a_slow_disk_does_not_grow_during_its_sync),
+        TEST(a_pack_on_a_slow_disk_has_only_one_unwritten_batch),
         TEST(a_failed_writeback_of_a_pack_fails_the_next_sync),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

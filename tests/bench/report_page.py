@@ -44,7 +44,8 @@ def headline(tables: dict[str, Table]) -> str:
         return cell(tables.get(section, {}).get(row, {}), column)
 
     def both(section: str, row: str) -> str:
-        return f"{time(section, row, 'Remora')} | JuiceFS: {time(section, row, 'JuiceFS')}; Dragonfly: {time(section, row, 'Dragonfly')}"
+        rivals = [f"{name}: {time(section, row, name)}" for name in ("JuiceFS", "Dragonfly") if name in tables.get(section, {}).get(row, {})]
+        return f"{time(section, row, 'Remora')} | {'; '.join(rivals)}"
 
     return f"""| workload | Remora | alternative |
 |---|---|---|

@@ -125,10 +125,13 @@ class Versions(OneNode):
         put(self.node, "models", {"llama/model": "new", "llama/added": "new", "notes": "new"})
         self.shell(*self.commands("Cloning a volume"))
         self.assertEqual(tree(self.node, "experiment"), tagged)
-        whole, directory = self.commands("Restoring a version")
+        whole, directory, undo = self.commands("Restoring a version")
         self.shell(directory)
         self.assertEqual(tree(self.node, "models"), {"llama/model": "old", "notes": "new"})
         self.shell(whole)
+        self.assertEqual(tree(self.node, "models"), tagged)
+        self.node.cli("rm", "-r", "models", "/llama")
+        self.shell(undo)
         self.assertEqual(tree(self.node, "models"), tagged)
 
     def test_a_copy_deletes_only_on_request(self):

@@ -9,10 +9,10 @@
 #include <assert.h>
 
 #define WINDOW_US    250000
-#define WINDOW_MIN   2 /* chunks: one is copied while the other is written back */
-#define QUEUED_PARTS 4 /* The device gets this part of the window, in two batches. */
+#define WINDOW_MIN   2  /* chunks: one is copied while the other is written back */
+#define QUEUED_PARTS 4  /* The device gets this part of the window, in two batches. */
 #define PACK_PARTS   16 /* The pack starts with this part of the first window. */
-#define BATCH_MIN    8 /* Fewer chunks are not worth waking a thread; the next flush writes them. */
+#define BATCH_MIN    8  /* Fewer chunks are not worth waking a thread; the next flush writes them. */
 #define BATCH_MAX    64
 #define YIELD_CHUNKS 4
 #define YIELD_US_MAX 2000000

@@ -86,16 +86,34 @@ done
 } >"$initramfs/job"
 chmod +x "$initramfs/init"
 (cd "$initramfs" && find . | cpio --quiet -o -H newc) >"$work/initramfs.cpio"
-mkfs.ext4 -q "$work/disk" 32G >/dev/null
+
+# The outer time limit is for a kernel that hangs. The second serial port carries the line "booted", and then the result.
+limit=$((REMORA_KERNEL_SECONDS * $# + 600))
+boot() {
+    rm -f "$work/disk"
+    mkfs.ext4 -q "$work/disk" 32G >/dev/null
+    timeout --foreground $limit qemu-system-x86_64 -nodefaults -nic none -display none -no-reboot \
+        -accel "$accel" -cpu "$cpu" -smp 2 -m 4G -kernel "$kernel/boot/vmlinuz-$version" -initrd "$work/initramfs.cpio" \
+        -append "console=ttyS0 quiet panic=-1 mitigations=off" -serial stdio -serial "file:$work/result" \
+        -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap \
+        -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe" </dev/null &
+    guest=$!
+    for _ in $(seq 120); do
+        ! grep -qs '^booted' "$work/result" || return 0
+        kill -0 $guest 2>/dev/null || return 1
+        sleep 1
+    done
+    echo "$0: the guest did not boot within two minutes" >&2
+    kill $guest
+    wait $guest
+    return 1
+}
 
 echo "=== Linux $version ($accel), REMORA_TEST_SLOW=$REMORA_TEST_SLOW"
-# The outer time limit is for a kernel that hangs. The second serial port carries the result.
-timeout --foreground $((REMORA_KERNEL_SECONDS * $# + 600)) qemu-system-x86_64 -nodefaults -nic none -display none -no-reboot \
-    -accel "$accel" -cpu "$cpu" -smp 2 -m 4G -kernel "$kernel/boot/vmlinuz-$version" -initrd "$work/initramfs.cpio" \
-    -append "console=ttyS0 quiet panic=-1 mitigations=off" -serial stdio -serial "file:$work/result" \
-    -virtfs local,path=/,mount_tag=host,security_model=none,readonly=on,multidevs=remap \
-    -drive "file=$work/disk,format=raw,if=virtio,cache=unsafe" </dev/null
+trap 'kill "${guest:-}" 2>/dev/null; exit 1' HUP INT TERM
+boot || boot || boot # On a busy machine, an emulated boot sometimes hangs before any test has begun.
+wait $guest
 grep -q '^passed' "$work/result" || {
-    echo "$0: failed on Linux $version: $(grep . "$work/result" || echo "the guest stopped without a result")" >&2
+    echo "$0: failed on Linux $version: $(grep -v '^booted' "$work/result" || echo "the guest stopped without a result")" >&2
     exit 1
 }

@@ -43,6 +43,7 @@ hostname localhost
 stty -onlcr
 export HOME=/root TMPDIR=/scratch
 cd "$directory"
+echo booted >/dev/ttyS1
 
 failed=
 for test; do

@@ -54,7 +54,9 @@ static void save_mount(struct node_mount *mount)
                                       (uint8_t)((options->preloads ? RECORD_PRELOADS : 0) |
                                                 (mount->saved.lacks_direct_mmap ? 0 : RECORD_MAPS_DIRECT))};
     if (options->fd >= 0 && !mount->is_displaced)
-        record.flags |= (uint8_t)(RECORD_IS_FOREIGN | (options->group_writes ? RECORD_GROUP_WRITES : 0));
+        record.flags |= RECORD_IS_FOREIGN;
+    if ((record.flags & RECORD_IS_FOREIGN) != 0 && options->group_writes)
+        record.flags |= RECORD_GROUP_WRITES;
     MOUNT_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));

@@ -112,7 +112,7 @@ class Damage(unittest.TestCase):
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_an_import_repairs_a_lost_file(self):
         def imports():
-            self.node.cli("import", "imported", "s3://bucket/source/", env=buckets.environment(self.server.url))
+            self.node.cli("import", "imported", "s3://bucket/source/", env=self.server.environment())
 
         self.server.s3.put_object(Bucket="bucket", Key="source/a", Body=(data := os.urandom(len(DATA))))
         self.cluster.create("imported")

@@ -3,6 +3,7 @@
 #
 #   scripts     shellcheck
 #   Python      pyflakes, and mypy where a file py.typed says that there are type annotations
+#   tests       does any file import a test file, instead of a support module?
 #   C           clang-tidy, with the checks in .clang-tidy
 #   JavaScript  browser/lint.sh
 #   layers      layers.py: do the dependencies follow the diagram in docs/internals/architecture.md?
@@ -21,6 +22,10 @@ cd "$(dirname "$0")/.."
 grep -rlE --exclude-dir=build --exclude-dir=.git '^#! ?/bin/(ba)?sh|^# shellcheck shell=' . |
     xargs shellcheck --exclude=SC1007,SC1091,SC2012,SC2015
 pyflakes3 tests node
+if grep -rnE --include='*.py' '^\s*(from|import) test_' tests; then
+    echo "$0: these lines import a test file; move what the tests share into a support module" >&2
+    exit 1
+fi
 python3 tests/layers.py
 python3 tests/names.py
 python3 tests/messages.py

@@ -12,8 +12,8 @@ import buckets
 import remora
 from fanout_links import Host
 from in_place import RCLONE_STREAMS, rclone_command
+from memory_group import MemoryGroup
 from slow_disk import SlowDisk
-from test_cache import MemoryGroup
 
 
 class HostedMinio(buckets.Minio):

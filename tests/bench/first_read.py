@@ -12,8 +12,8 @@ from typing import Any
 
 import remora
 from measure import Latency
+from mounting import mounted
 from tagging import measure_tags
-from test_mount import mounted
 
 PATH, DATA = "d5/config", os.urandom(100_000)
 RECEIVED_MAX = 2_000_000

@@ -15,7 +15,7 @@ import time
 import remora
 from measure import CORES, GIB, Speed, children_s, process_s
 from mounted import read_blocks, touch_memory
-from test_mount import mounted
+from mounting import mounted
 from three_nodes import PROGRAMS, on_disk, program
 from yardsticks import make_file
 

@@ -3,8 +3,8 @@ import os
 import subprocess
 
 import remora
+from committing import fill, write
 from measure import Within
-from test_tree_copies import fill, write
 
 FILES = 100000
 SIZE = 300  # of a file: too large to be stored in its entry

@@ -4,8 +4,8 @@ import unittest
 import browser
 from browser import Browser, link, serve_page
 
+from mounting import FUSE, mounted
 from remora import Cluster
-from test_mount import FUSE, mounted
 
 
 @unittest.skipUnless(browser.CHROMIUM and browser.DRIVER and FUSE, "needs chromium, chromium-driver and FUSE")

@@ -6,9 +6,9 @@ import subprocess
 
 import chart
 import pytest
-import test_claims
+from chart_cluster import (CURRENT, HOME, IMAGE, VALUES, Namespace, call, claim, example, inline, installed,
+                           is_ready, needs_cluster, parts, remora, wait_ready)
 from podman import TOP
-from test_claims import CURRENT, HOME, VALUES, Namespace, call, claim, example, inline, installed, is_ready, parts, remora, wait_ready
 
 PREVIOUS_RELEASE = "065e0653"
 PREVIOUS, SQLITE = f"localhost/remora:{PREVIOUS_RELEASE}", "localhost/sqlite:1"
@@ -18,14 +18,14 @@ INSERTS = """trap exit TERM
                  echo $i; sleep 0.3
              done"""
 
-pytestmark = test_claims.pytestmark
+pytestmark = needs_cluster
 
 
 @pytest.fixture(scope="module")
 def cluster(engine, tmp_path_factory):
     tree = tmp_path_factory.mktemp("previous")
     subprocess.run(["tar", "-x", "-C", tree], input=subprocess.check_output(["git", "archive", PREVIOUS_RELEASE], cwd=TOP), check=True)
-    (tree / "sqlite").write_text(f"FROM {test_claims.IMAGE}\nUSER 0\nRUN apt-get update -q && apt-get install -y -q sqlite3\n")
+    (tree / "sqlite").write_text(f"FROM {IMAGE}\nUSER 0\nRUN apt-get update -q && apt-get install -y -q sqlite3\n")
     for image, file in (PREVIOUS, "docs/examples/containers/Dockerfile"), (SQLITE, "sqlite"):
         if not engine("images", "--quiet", image):
             engine.build(tree / file, image, tree)

@@ -8,16 +8,9 @@ import subprocess
 import nodes
 import podman
 import pytest
-import yaml
-
-CONTAINERS = os.path.join(podman.TOP, "docs/examples/containers")
+from container_examples import read
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("podman"), reason="needs podman and root")
-
-
-def read(name):
-    with open(os.path.join(CONTAINERS, name), encoding="utf-8") as file:
-        return list(yaml.safe_load_all(file))
 
 
 def test_the_services_of_compose(engine):

@@ -9,7 +9,7 @@ import urllib.request
 
 import nodes
 import pytest
-from test_llama import make_model
+from llama_model import make_model
 
 HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "integration"))

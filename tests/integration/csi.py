@@ -4,16 +4,21 @@ import contextlib
 import hashlib
 import itertools
 import os
+import pathlib
 import subprocess
+import unittest
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 
 import grpc
 from mountd import USER, Helper, as_user, install_programs, mounts_below
+from mounting import FUSE
 from remora import READY_S, REMORA, Cluster, free_ports, report_in, wait_for
 
 DRIVER = os.path.join(os.path.dirname(REMORA), "remora-csi")
 ONE_WRITER, MANY_READERS, MANY_WRITERS = 1, 3, 5
+NEEDS = unittest.skipUnless(FUSE and os.path.exists(DRIVER), "needs /dev/fuse, root and remora-csi")
+NAMES = (f"v{i}" for i in itertools.count())
 
 
 def varint(number):
@@ -161,3 +166,11 @@ class Machine:
 
     def wait_clean(self):
         wait_for(lambda: f"left behind: {self.leftovers()}", lambda: not self.leftovers())
+
+
+def write(target, name, data=b"data"):
+    pathlib.Path(target, name).write_bytes(data)
+
+
+def read(target, name):
+    return pathlib.Path(target, name).read_bytes()

@@ -1,6 +1,7 @@
 """What a node says of itself at --metrics, as a scraper reads it."""
 import http.client
 import re
+import urllib.request
 
 import remora
 
@@ -32,3 +33,8 @@ def parse(text):
             assert types[family] != "counter" or name.endswith("_total"), line
             values[name + (labels or "")] = float(number)
     return values
+
+
+def metric(node, name):
+    with urllib.request.urlopen(f"http://{node.arguments[node.arguments.index('--metrics') + 1]}/metrics") as page:
+        return next(int(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))

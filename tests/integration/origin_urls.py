@@ -4,8 +4,8 @@ import subprocess
 import unittest
 
 import remora
+from mounting import mounts
 from origins import MemoryBucket, OriginCluster
-from test_guides import mounts
 
 
 @mounts

@@ -11,8 +11,8 @@ import sqlite3
 import subprocess
 import sys
 
-from test_mount_random import File
-from test_mount_writing import RENAME_EXCHANGE, read, renameat2, write
+from file_calls import RENAME_EXCHANGE, read, renameat2, write
+from file_model import File
 
 SAMPLES = 64
 

@@ -5,8 +5,8 @@ import socket
 import struct
 import unittest
 
+from mounting import KERNEL
 from remora import REMORA, Node, free_ports, scratch, wait_for
-from test_mount import KERNEL
 
 CRASHING = os.path.join(os.path.dirname(REMORA), "../tests/remora-crashing")  # crashing.c
 needs_resend = unittest.skipIf(KERNEL < (6, 9), "before Linux 6.9, a crash fails the calls in progress")

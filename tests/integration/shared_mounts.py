@@ -10,8 +10,8 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from mountd import OPEN_FUSE, USER, as_user, install_programs
+from mounting import mounted
 from remora import READY_S, Cluster, Node, free_ports, scratch
-from test_mount import mounted
 
 AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE = -100, 1, 2
 CACHE_TIME = os.environ.get("REMORA_TEST_CACHE_TIME")

@@ -17,7 +17,7 @@ import unittest
 
 import remora
 import soak
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 SECONDS = int(os.environ.get("REMORA_AGEING_SECONDS", 3600))
 SIDECARS = int(os.environ.get("REMORA_AGEING_SIDECARS", SECONDS // 6))

@@ -10,7 +10,7 @@ import extract_bucket
 import metrics
 import remora
 from bucket_cluster import BucketCluster
-from test_mount import FUSE
+from mounting import FUSE
 
 MIB = 1 << 20
 STEP, APPENDS = 1000, 12

@@ -16,20 +16,17 @@ import disks
 import guides
 import metrics
 import remora
+from audit_log import records, scoped_key
 from bucket_cluster import BucketCluster
 from hub_endpoint import Endpoint, resolve
 from hub_server import Hub
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "../browser"))
 from browser import Visitor, link, serve_page  # noqa: E402
 
 LARGE = os.urandom((2 << 20) + 17)
 STRANGER = 54321
-
-
-def records(node, **fields):
-    return [record for record in map(json.loads, node.cli("audit", "--json").stdout.splitlines()) if fields.items() <= record.items()]
 
 
 def segments(node):
@@ -49,13 +46,6 @@ def populate(node, *options):
     node.cli("volume", "create", "v", *options)
     node.cli("put", "v", "-", "/d/small", input=b"the diagnosis")
     node.cli("put", "v", "-", "/d/large", input=LARGE)
-
-
-def scoped_key(cluster, name, *volumes):
-    """Returns the key file and the credential's id."""
-    key = f"{cluster.directory}/{name}.key"
-    remora.run("keygen", key, "--from", cluster.key, "--role", "cache", *(f"--volume={volume}" for volume in volumes), check=True)
-    return key, json.loads(remora.run("key", "list", key, "--json").stdout)["keys"][-1]["id"]
 
 
 class AuditTest(unittest.TestCase):

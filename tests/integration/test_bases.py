@@ -9,7 +9,7 @@ from typing import Any
 import metrics
 import remora
 from bucket_cluster import BucketCluster
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 MIB = 1 << 20

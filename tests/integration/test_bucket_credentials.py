@@ -8,7 +8,7 @@ import bucket_cluster
 import buckets
 import metrics
 import remora
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 MIB = 1 << 20
 

@@ -8,7 +8,7 @@ import unittest
 import buckets
 import remora
 from bucket_cluster import BucketCluster
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 DATA = os.urandom(100_000)
 CHANGES = {"deleted": None, "truncated": lambda body: body[:-1], "changed": lambda body: body[:-4] + b"XXXX"}

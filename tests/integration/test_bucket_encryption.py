@@ -15,10 +15,11 @@ import extract_bucket
 import guides
 import remora
 from bucket_cluster import SHORT_PERIODS, BucketCluster
+from checkout import PACKAGE
+from committing import write
 from extract_bucket import HEADER, SEGMENT
 from http_servers import Proxy
-from test_bucket_recover import PACKAGE, cat
-from test_tree_copies import info, write
+from queries import cat, info
 
 MIB = 1 << 20
 MARK = "diagnosis-4711"

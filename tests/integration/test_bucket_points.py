@@ -10,7 +10,7 @@ import unittest
 import bucket_cluster
 import buckets
 import remora
-from test_tree_copies import write
+from committing import write
 
 URL = "s3://bucket/v"
 DATA = random.Random(1).randbytes(100_000)

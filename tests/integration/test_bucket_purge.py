@@ -7,9 +7,10 @@ import unittest
 import bucket_cluster
 import buckets
 import remora
+from committing import time_after
 from http_servers import Proxy
-from test_bucket_recover import cat, time_after
-from test_purge import MIB, answer, found, put, wait_complete
+from purges import MIB, answer, found, put, wait_complete
+from queries import cat
 
 SIZES = (100, 5000, remora.scale(5 * MIB, 100 * MIB))  # in the metadata, uploaded by a voter, and by the writer
 

@@ -13,7 +13,7 @@ import bucket_cluster
 import buckets
 import http_servers
 import remora
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 MIB = 1 << 20
 

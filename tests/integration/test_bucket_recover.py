@@ -1,7 +1,6 @@
 """`volume recover`, and reading a bucket without Remora."""
 # Labels: gate profiles
 import contextlib
-import datetime
 import json
 import os
 import random
@@ -12,30 +11,19 @@ import unittest
 import bucket_cluster
 import buckets
 import remora
+from checkout import PACKAGE
+from committing import time_after, write
 from http_servers import Proxy
-from test_tree_copies import info, write
+from queries import cat, info
 
 MIB = 1 << 20
 URL = "s3://bucket/v"
-PACKAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../node/python/src")
 LARGE = random.Random(1).randbytes(5 * MIB + 7) + bytes(3 * MIB) + b"end"  # Its writer uploads it, and it has a hole.
 
 
 def log(node, volume):
     return [{key: commit[key] for key in ("commit", "time_ms", "uid", "user", "message", "paths", "bytes", "tag")}
             for commit in json.loads(node.cli("log", volume, "--json").stdout)["commits"]]
-
-
-def cat(node, *arguments):
-    return node.cli("cat", *arguments).stdout
-
-
-def time_after():
-    """A time after all commits so far, and before the next one."""
-    now = datetime.datetime.now(datetime.timezone.utc)
-    text = f"{now:%Y%m%dT%H%M%S}.{now.microsecond // 1000:03}Z"
-    remora.wait_for("the next millisecond", lambda: datetime.datetime.now(datetime.timezone.utc) - now > datetime.timedelta(milliseconds=2))
-    return text
 
 
 def tree(directory):

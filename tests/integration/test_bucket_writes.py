@@ -7,7 +7,7 @@ import bucket_cluster
 import buckets
 import http_servers
 import remora
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 MIB = 1 << 20
 INDEX_BYTES_MAX = 64 << 10  # what objects and chunk ids add to the data

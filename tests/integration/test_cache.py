@@ -12,7 +12,7 @@ import unittest
 import remora
 from damage import find
 from memory_group import MemoryGroup
-from test_mount import FUSE
+from mounting import FUSE
 
 MIB = 1 << 20
 MEMORY_MAX = 300 * MIB  # what the project promises of a node with a cache of 1 GiB

@@ -12,9 +12,8 @@ import time
 import unittest
 
 import remora
-from csi import MANY_READERS, MANY_WRITERS, ONE_WRITER, capability, decode, pairs
+from csi import MANY_READERS, MANY_WRITERS, NEEDS, ONE_WRITER, capability, decode, pairs
 from fleet import Program, fleet
-from test_csi import NEEDS
 
 PODS = int(os.environ.get("REMORA_PODS", "1000"))
 SEED = int(os.environ.get("REMORA_SEED", random.randrange(1 << 32)))

@@ -5,7 +5,7 @@ import sys
 import unittest
 
 import remora
-from test_mount import FUSE
+from mounting import FUSE
 
 TIMEOUT = ("--timeout", str(3 * remora.SLOW))
 SLOW_MIB = round(6 * remora.SLOW)  # At 1 MiB/s, this takes twice the timeout.

@@ -7,7 +7,7 @@ import unittest
 
 import overview
 import remora
-from test_mount import FUSE
+from mounting import FUSE
 
 TIMEOUT_S = remora.SLOW
 GIVEN_UP_S = 25  # A command that ignores --timeout waits for 30 s or more.

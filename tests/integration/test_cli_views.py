@@ -3,7 +3,7 @@ import os
 import unittest
 
 import remora
-from test_mount import FUSE
+from mounting import FUSE
 
 
 @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")

@@ -10,8 +10,8 @@ import time
 import unittest
 
 import remora
+from mounting import FUSE, mounted
 from terminal import Terminal
-from test_mount import FUSE, mounted
 
 SPARE_S = 2 * remora.SLOW  # that a verb may take beyond its --timeout
 

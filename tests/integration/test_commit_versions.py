@@ -7,7 +7,7 @@ import os
 import unittest
 
 import remora
-from test_mount import FUSE
+from mounting import FUSE
 
 # The program of a release without features, such as commit 72f448f0.
 

@@ -6,8 +6,8 @@ import pathlib
 import unittest
 
 import remora
-
-needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1" and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
+from committing import increment
+from mounting import needs_fuse
 
 
 def race(function, rivals):
@@ -21,20 +21,6 @@ def put(node, volume, path, data):
 
 def sources(node, volume):
     return {tag["tag"]: tag for tag in json.loads(node.cli("tag", volume, "--list", "--json").stdout)["tags"]}
-
-
-def increment(node, volume):
-    """Adds 1 to a counter, and repeats that after each conflict."""
-    with node.api() as api:
-        while True:
-            view = api.view(volume)
-            api.write(view, "counter", b"%d" % (int(api.read(view, "counter")) + 1))
-            try:
-                return api.call("view.commit_if", view=view, unchanged=True)
-            except remora.ApiError as problem:
-                if problem.symbol != "CONFLICT":
-                    raise
-            api.call("view.close", view=view)
 
 
 class Conditional(unittest.TestCase):

@@ -3,7 +3,6 @@
 import concurrent.futures
 import contextlib
 import hashlib
-import itertools
 import os
 import pathlib
 import re
@@ -15,21 +14,10 @@ import unittest
 
 import metrics
 import remora
-from csi import DRIVER, MANY_READERS, MANY_WRITERS, Failure, Machine, capability, decode, pairs
+from csi import (MANY_READERS, MANY_WRITERS, NAMES, NEEDS, Failure, Machine, capability, decode, pairs, read,
+                 write)
 from mountd import OTHER, as_user, mounts_below
 from remora import wait_for
-from test_mount import FUSE
-
-NEEDS = unittest.skipUnless(FUSE and os.path.exists(DRIVER), "needs /dev/fuse, root and remora-csi")
-NAMES = (f"v{i}" for i in itertools.count())
-
-
-def write(target, name, data=b"data"):
-    pathlib.Path(target, name).write_bytes(data)
-
-
-def read(target, name):
-    return pathlib.Path(target, name).read_bytes()
 
 
 def in_pod(target, script):

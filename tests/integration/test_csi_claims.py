@@ -11,10 +11,10 @@ import subprocess
 import unittest
 
 from releases import PREVIOUS, needs_previous
-from csi import MANY_READERS, MANY_WRITERS, ONE_WRITER, Failure, Machine, capability, decode, pairs
+from csi import (MANY_READERS, MANY_WRITERS, NAMES, NEEDS, ONE_WRITER, Failure, Machine, capability, decode,
+                 pairs, read, write)
 from mountd import mounts_below
 from remora import READY_S, full, wait_for
-from test_csi import NAMES, NEEDS, read, write
 
 DEFAULT = {"shared": "true", "cacheTime": "1s"}
 OPEN_TREE, MOUNT_SETATTR, AT_EMPTY_PATH, MOUNT_ATTR_IDMAP = 428, 442, 0x1000, 0x100000

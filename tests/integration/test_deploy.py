@@ -5,10 +5,10 @@ import re
 import time
 import unittest
 
+from file_calls import read
+from mounting import FUSE
 from remora import REMORA, Threads, scale, wait_for
 from restarts import ServiceTest
-from test_mount import FUSE
-from test_mount_waits import read
 
 SHARDS = ["model/a", "model/b"]
 

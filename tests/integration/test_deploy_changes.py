@@ -7,9 +7,10 @@ import unittest
 
 import metrics
 import remora
-from test_follow import Following
-from test_mount import FUSE, mounted
-from test_mount_waits import paused, read
+from file_calls import read
+from follow_case import Following
+from mounting import FUSE, mounted
+from processes import paused
 
 LAYERED = 2500  # A cache reads the tag of so many files from a partial layer.
 SIZE = 100_000

@@ -12,7 +12,7 @@ import guides
 import metrics
 import remora
 from bucket_cluster import BucketCluster
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 MIB = 1 << 20

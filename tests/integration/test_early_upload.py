@@ -6,8 +6,8 @@ import unittest
 
 import bucket_cluster
 import remora
-from test_mount import FUSE, mounted
-from test_purge import MIB, found, put, wait_complete
+from mounting import FUSE, mounted
+from purges import MIB, found, put, wait_complete
 
 SPAN = 8 * MIB
 

@@ -15,7 +15,7 @@ import guides
 import remora
 from disks import MIB, Image
 from mountd import USER, Helper, as_user, install_programs
-from test_mount import FUSE, KERNEL
+from mounting import FUSE, KERNEL
 
 TOP = Path(__file__).resolve().parents[2]
 

@@ -7,7 +7,7 @@ import unittest
 
 import remora
 from cache_workloads import MIB, Reader, epochs, file_data, hot_set, put_files
-from test_mount import FUSE
+from mounting import FUSE
 
 SIZE = 32 * MIB
 

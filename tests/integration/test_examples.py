@@ -9,8 +9,8 @@ import unittest
 
 import guides
 from guides import environment
+from mounting import FUSE
 from remora import REMORA, SLOW, Alone, Cluster
-from test_mount import FUSE
 
 DOCS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs")
 EXAMPLES = os.path.join(DOCS, "examples")

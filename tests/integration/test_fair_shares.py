@@ -7,8 +7,8 @@ import socket
 import subprocess
 import unittest
 
+from mounting import FUSE, KERNEL
 from remora import ApiError, Cluster, Node, free_ports, scratch, wait_for
-from test_mount import FUSE, KERNEL
 
 NOBODY = 65534
 

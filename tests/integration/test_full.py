@@ -13,7 +13,7 @@ import unittest
 import metrics
 import remora
 from disks import MIB, REFUSED, Disk
-from test_mount import FUSE, mounted
+from mounting import FUSE, mounted
 
 SOON_S = 5 * remora.SLOW  # a refusal does not wait for anything
 

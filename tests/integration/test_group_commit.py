@@ -8,8 +8,8 @@ import subprocess
 import unittest
 
 import remora
+from mounting import FUSE, mounted
 from terminal import Terminal
-from test_mount import FUSE, mounted
 
 
 class Rank:

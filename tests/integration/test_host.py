@@ -8,7 +8,7 @@ import sys
 import unittest
 
 import remora
-from test_mount import FUSE
+from mounting import FUSE
 
 USER = ["setpriv", "--reuid=1000", "--regid=1000", "--clear-groups"]
 # Under Ubuntu's rule, the user namespace is created, but gives no capabilities.

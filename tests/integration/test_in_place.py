@@ -8,17 +8,14 @@ import unittest
 import buckets
 import guides
 import remora
+from guide_case import write_tree
+from mounting import mounted, mounts
 from origins import OriginCluster
+from queries import ask, origins_of
 from shared_mounts import at_once, errno_of, read, write
-from test_guides import ask, mounts, write_tree
-from test_mount import mounted
 
 MIB = 1 << 20
 PAGE = "guides/in-place.md"
-
-
-def origins_of(node):
-    return sorted(volume["origin"]["url"] for volume in ask(node, "volume", "list")["volumes"] if volume["origin"])
 
 
 def resolve(node, url, **options):

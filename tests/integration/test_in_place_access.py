@@ -8,12 +8,10 @@ import unittest
 import buckets
 import hub_server
 import remora
-from csi import MANY_WRITERS, Failure, Machine
+from csi import MANY_WRITERS, NEEDS, Failure, Machine
 from origins import TOKEN, OriginCluster
+from queries import ask, origins_of
 from shared_mounts import at_once, read
-from test_csi import NEEDS
-from test_guides import ask
-from test_in_place import origins_of
 
 READER, WRITER = 54321, 54322
 FORBIDDEN = "s3://bucket/secret", "s3://bucket/open-secret", "s3://bucket", "s3://secret", "hf://owner/secret"

@@ -2,12 +2,7 @@
 import unittest
 
 import remora
-
-
-def ask(node, action, **params):
-    with node.api() as api:
-        answer = api.call(f"lease.{action}", **{"name": "v", "lease": "job", "owner": "a", "ttl_ms": 60000, **params})
-    return answer["state"], answer["node"], answer["note"]
+from lease_calls import ask
 
 
 class Leases(unittest.TestCase):

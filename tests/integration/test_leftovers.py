@@ -5,12 +5,11 @@ import os
 import unittest
 
 import remora
-from csi import MANY_WRITERS
+from csi import MANY_WRITERS, NAMES, NEEDS
 from fleet import Program, fleet
+from mounting import mounted
 from remora import wait_for
 from shared_mounts import errno_of, read, write
-from test_csi import NAMES, NEEDS
-from test_mount import mounted
 
 MODES = {"shared": "true"}, {"shared": "false"}, {"commit": "manual"}
 

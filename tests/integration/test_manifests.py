@@ -6,9 +6,8 @@ import shlex
 import unittest
 
 import yaml
+from checkout import CONTAINERS
 from remora import run
-
-CONTAINERS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/examples/containers")
 
 
 def each_list(value):

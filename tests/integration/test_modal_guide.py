@@ -9,7 +9,7 @@ import guides
 import hub_server
 import remora
 from mountd import OPEN_FUSE
-from test_mount import FUSE
+from mounting import FUSE
 
 USER = 1000
 

@@ -11,25 +11,8 @@ import subprocess
 import sys
 import unittest
 
-from disks import REFUSED
+from mounting import DEVICES, FUSE, KERNEL, mounted
 from remora import REMORA, Alone, ApiError, Cluster, Node, Threads, free_ports, run, scale, scratch, wait_for
-
-FUSE = os.environ.get("REMORA_FUSE", "1") == "1" and not REFUSED and os.access("/dev/fuse", os.R_OK | os.W_OK)
-
-KERNEL = tuple(int(part) for part in os.uname().release.split(".")[:2])
-DEVICES = "mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3 && mknod -m 666 /dev/urandom c 1 9"  # and no /dev/fuse
-
-
-@contextlib.contextmanager
-def mounted(node, volume, *options, name="mnt"):
-    """A volume mounted in the node's own directory; it is gone afterwards, whatever became of the node."""
-    path = os.path.join(node.directory, name)
-    node.cli("mount", volume, path, *options)
-    try:
-        yield path
-    finally:
-        while subprocess.run(["umount", "--lazy", "--no-canonicalize", path], capture_output=True).returncode == 0:
-            pass
 
 
 def put_tree(node, volume):

@@ -21,8 +21,8 @@ from mount_differential.program import Draw, Program
 from mount_differential.remote import Remote
 from mount_differential.scenarios import Scenarios
 from mount_differential.stage import Stage
+from mounting import FUSE
 from remora import Cluster, Node, Threads, scale
-from test_mount import FUSE
 
 STEPS = 1000  # Per program. It is the same in every mode, so that a seed means the same everywhere.
 

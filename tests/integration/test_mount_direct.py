@@ -8,10 +8,10 @@ import struct
 import subprocess
 import unittest
 
+from file_calls import read, write
+from mounting import FUSE, KERNEL, mounted
 from remora import Alone, Threads, scratch
 from restarts import ServiceTest
-from test_mount import FUSE, KERNEL, mounted
-from test_mount_writing import read, write
 
 MIB = 1 << 20
 FAULTY = os.environ.get("REMORA_FAULTY")

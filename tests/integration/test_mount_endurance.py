@@ -11,10 +11,10 @@ import threading
 import time
 import unittest
 
+from file_calls import read
 from metrics import get, parse
+from mounting import FUSE, alone, mounted
 from remora import LONG, SLOW, Cluster, Threads, free_ports, full, scale, wait_for, within
-from test_mount import FUSE, mounted
-from test_mount_writing import alone, read
 
 MIB = 1 << 20
 

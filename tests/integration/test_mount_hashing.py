@@ -4,9 +4,9 @@ import mmap
 import os
 import unittest
 
+from file_calls import read, write
+from mounting import FUSE, alone
 from remora import wait_for
-from test_mount import FUSE
-from test_mount_writing import alone, read, write
 
 MIB = 1 << 20
 SIZE = 32 * MIB

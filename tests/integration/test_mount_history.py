@@ -9,8 +9,8 @@ import time
 import unittest
 
 import remora
+from mounting import FUSE, mounted
 from shared_mounts import SharedMounts, read, write
-from test_mount import FUSE, mounted
 
 
 class History(SharedMounts):

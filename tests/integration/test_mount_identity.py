@@ -13,9 +13,9 @@ import sys
 import threading
 import unittest
 
+from file_calls import read, write
+from mounting import FUSE, mounted
 from remora import REMORA, Alone, Cluster, Threads, scale, wait_for
-from test_mount import FUSE, mounted
-from test_mount_writing import read, write
 
 MIB = 1 << 20
 STAT_RACE = os.path.join(os.path.dirname(REMORA), "../tests/stat_race")  # stat_race.c

@@ -9,12 +9,12 @@ import subprocess
 import sys
 import unittest
 
+from file_calls import read, write
+from memory_group import MemoryGroup
+from mounting import FUSE
+from processes import threads_of
 from remora import SLOW, ApiError, Largest, Node, free_ports, scale, scratch, wait_for
 from restarts import Service
-from test_cache import MemoryGroup
-from test_mount import FUSE
-from test_mount_small_files import threads_of
-from test_mount_writing import read, write
 
 MIB = 1 << 20
 DESCRIPTORS = 256

@@ -3,8 +3,8 @@ import os
 import subprocess
 import unittest
 
+from mounting import DEVICES, FUSE, mounted
 from remora import Node, free_ports, scratch
-from test_mount import DEVICES, FUSE, mounted
 
 USER = {"user": 1000, "group": 1000, "extra_groups": []}
 

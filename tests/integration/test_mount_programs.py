@@ -9,9 +9,9 @@ import tempfile
 import threading
 import unittest
 
+from file_calls import read, write
+from mounting import FUSE, alone, mounted
 from remora import Cluster, scale
-from test_mount import FUSE, mounted
-from test_mount_writing import alone, read, write
 
 
 @contextlib.contextmanager

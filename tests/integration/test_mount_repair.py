@@ -7,8 +7,8 @@ import unittest
 
 import remora
 from damage import MIB, content, holds, put_source, rot, wait_held
-from test_mount import FUSE, mounted
-from test_mount_writing import read
+from file_calls import read
+from mounting import FUSE, mounted
 
 AT = 2 * MIB + 5
 

@@ -13,10 +13,10 @@ import time
 import unittest
 
 import restart_workloads
+from file_calls import read, write
+from mounting import FUSE
 from remora import LONG, READY_S, REMORA, scale, scratch
 from restarts import CRASHING, ServiceTest, needs_resend
-from test_mount import FUSE
-from test_mount_writing import read, write
 
 WORKLOADS = ["random_io", "sqlite", "sqlite", "sqlite_wal", "names", "commits", "mapped_model"] + ["fsx"] * bool(shutil.which("fsx"))
 TRAINING = ["training"] * bool(importlib.util.find_spec("torch"))

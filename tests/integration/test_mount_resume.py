@@ -16,12 +16,12 @@ import sys
 import threading
 import unittest
 
+from file_calls import RENAME_EXCHANGE, read, renameat2, write
 from mountd import descriptors_of, unmount_below
+from mounting import FUSE, mounted
 from releases import PREVIOUS, RELEASE_0_2, RELEASE_0_3, needs_previous
 from remora import READY_S, REMORA, Alone, ApiError, Cluster, Node, free_ports, scratch, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
-from test_mount import FUSE, mounted
-from test_mount_writing import RENAME_EXCHANGE, read, renameat2, write
 
 STOPS = signal.SIGKILL, signal.SIGTERM
 SIZES = {"inline": 100, "packed": 5000, "large": (2 << 20) + 5}

@@ -14,9 +14,9 @@ import typing
 import unittest
 
 import remora
+from mounting import FUSE, mounted
 from preemptions import crash
 from remora import Cluster, Threads, wait_for
-from test_mount import FUSE, mounted
 
 GOOD, HALF, REST = b"\0good" * 2000, b"\0half" * 1000, b"\0rest" * 1000
 

@@ -6,9 +6,9 @@ import os
 import sys
 import unittest
 
+from mounting import FUSE, mounted
 from remora import wait_for
 from shared_mounts import SharedMounts, errno_of, read, write
-from test_mount import FUSE, mounted
 
 MIB = 1 << 20
 

@@ -7,11 +7,11 @@ import subprocess
 import sys
 import unittest
 
+from mounting import FUSE, KERNEL
 from releases import PREVIOUS, needs_previous
 from remora import READY_S, REMORA, scale, scratch, wait_for
 from restarts import ServiceTest
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
-from test_mount import FUSE, KERNEL
 
 APPEND = os.O_CREAT | os.O_APPEND
 # Older kernels cache the appends of a descriptor that can also read.

@@ -13,11 +13,11 @@ import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+from file_calls import lock_range
+from mounting import FUSE, KERNEL, mounted
 from remora import Cluster, Threads, full, scale, wait_for
 from restarts import CRASHING, Service, needs_resend
 from shared_mounts import RENAME_EXCHANGE, SharedMounts, at_once, errno_of, libc, read, rename2, scatter, write
-from test_mount import FUSE, KERNEL, mounted
-from test_mount_shared_locks import lock_range
 
 
 class Bytes(SharedMounts):

@@ -15,9 +15,9 @@ from concurrent.futures import ThreadPoolExecutor
 
 import remora
 from mountd import Helper
+from mounting import FUSE
 from remora import scale, wait_for
 from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, at_once, errno_of, libc, read, rename2, write
-from test_mount import FUSE
 
 NOBODY = 65534
 

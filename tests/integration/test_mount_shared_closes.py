@@ -3,9 +3,9 @@ import os
 import sys
 import unittest
 
+from mounting import FUSE, mounted
 from restarts import ServiceTest
 from shared_mounts import UnderRun, read, write
-from test_mount import FUSE, mounted
 
 
 class ClosesUnderRun(UnderRun):

@@ -4,41 +4,21 @@ REMORA_SEED=S is the first seed. A failure prints the seed that repeats its call
 """
 # Labels: differential slow-disk
 import errno
-import hashlib
 import os
 import random
-import stat
 import sys
 import unittest
 
+from mounting import FUSE
 from remora import scale
-from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, at_once, read, rename2, write
-from test_mount import FUSE
+from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, at_once, rename2, write
+from tree_survey import describe, survey
 
 STEPS = 200  # per seed, in every mode
 NAMES = "a", "b", "c"  # They are few, so that calls collide.
 SIZES = 0, 5, 300, 5000, 70000, 1100000
 # ESTALE: another node has removed the file between two calls on its descriptor.
 RACE_ERRORS = {"ENOENT", "EEXIST", "EISDIR", "ENOTDIR", "ENOTEMPTY", "EINVAL", "EPERM", "ELOOP", "ESTALE"}
-
-
-def describe(path):
-    status = os.lstat(path)
-    if stat.S_ISDIR(status.st_mode):
-        return status.st_mode, sorted(os.listdir(path))
-    if stat.S_ISLNK(status.st_mode):
-        return os.readlink(path)
-    attributes = {name: os.getxattr(path, name) for name in os.listxattr(path)}
-    return status.st_mode, status.st_size, status.st_nlink, attributes, hashlib.sha1(read(path)).hexdigest()
-
-
-def survey(top):
-    """Describes each name, and says which names are one file."""
-    paths = [os.path.join(parent, name) for parent, directories, files in os.walk(top) for name in directories + files]
-    names = {}
-    for path in sorted(paths):
-        names.setdefault(os.lstat(path).st_ino, []).append(os.path.relpath(path, top))
-    return {tuple(same): describe(f"{top}/{same[0]}") for same in names.values()}
 
 
 def overwrite(path, data, offset):

@@ -7,11 +7,11 @@ import subprocess
 import sys
 import unittest
 
+from mounting import FUSE, KERNEL, mounted
+from processes import status
 from remora import READY_S, Cluster, Threads, full, scale, wait_for
 from restarts import needs_resend
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
-from test_mount import FUSE, KERNEL, mounted
-from test_mount_waits import status
 
 
 # No call of this program can be repeated without an error. It runs until its input ends, and prints its number of rounds.

@@ -8,10 +8,10 @@ import sys
 import unittest
 
 from mountd import USER, owned_directory, unprivileged_node
+from mounting import FUSE, KERNEL, mounted
 from remora import Cluster, full
 from restarts import Service
 from shared_mounts import CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
-from test_mount import FUSE, KERNEL, mounted
 
 APPEND = os.O_CREAT | os.O_WRONLY | os.O_APPEND
 

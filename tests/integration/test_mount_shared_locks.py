@@ -10,27 +10,22 @@ import os
 import random
 import signal
 import sqlite3
-import struct
 import subprocess
 import sys
 import time
 import unittest
-import urllib.request
 from concurrent.futures import ThreadPoolExecutor, wait
 
 import lock_programs
+from file_calls import lock_range
+from metrics import metric
+from mounting import FUSE, mounted
 from remora import READY_S, Cluster, Threads, free_ports, full, scale, wait_for
 from restarts import Service, ServiceTest, needs_resend
 from shared_mounts import SharedMounts, at_once, errno_of, read, scatter, write
-from test_mount import FUSE, mounted
 
 PROGRAMS = os.path.join(os.path.dirname(__file__), "lock_programs.py")
-FLOCK = "hhqqi4x"
 EX, SH, UN, NB = fcntl.LOCK_EX, fcntl.LOCK_SH, fcntl.LOCK_UN, fcntl.LOCK_NB
-
-
-def lock_range(fd, kind, start, length, command=fcntl.F_OFD_SETLK):
-    return struct.unpack(FLOCK, fcntl.fcntl(fd, command, struct.pack(FLOCK, kind, 0, start, length, 0)))
 
 
 def conflict(fd, kind, start, length):
@@ -43,11 +38,6 @@ def try_path(path):
     """The errno of an attempt to lock the file, which is created if it is missing."""
     with open(path, "ab") as file:
         return errno_of(fcntl.flock, file, EX | NB)
-
-
-def metric(node, name):
-    with urllib.request.urlopen(f"http://{node.arguments[node.arguments.index('--metrics') + 1]}/metrics") as page:
-        return next(int(line.split()[1]) for line in page.read().decode().splitlines() if line.startswith(name + " "))
 
 
 def start_program(name, top, rounds, **options):

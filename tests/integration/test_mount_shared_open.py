@@ -5,9 +5,9 @@ import os
 import sys
 import unittest
 
+from mounting import FUSE
 from remora import wait_for
 from shared_mounts import SharedMounts, errno_of, read, write
-from test_mount import FUSE
 
 APPEND = os.O_WRONLY | os.O_APPEND
 

@@ -15,12 +15,12 @@ import signal
 import sys
 import unittest
 
+from mounting import FUSE, mounted
 from remora import Cluster, scale
 from remote_program import CWD, TOP, Program
 from restarts import Service
 from shared_mounts import RENAME_EXCHANGE, RENAME_NOREPLACE
-from test_mount import FUSE, mounted
-from test_mount_shared_differential import survey
+from tree_survey import survey
 
 STEPS = 500  # per seed; one of them includes a restart
 HOSTS = 0, 1, 2, 2  # the node of each program

@@ -5,9 +5,9 @@ import sys
 import threading
 import unittest
 
+from mounting import FUSE
 from remora import Threads, scale
 from shared_mounts import RENAME_NOREPLACE, SharedMounts, at_once, errno_of, read, rename2, write
-from test_mount import FUSE
 
 ROUNDS = scale(3, 200)
 

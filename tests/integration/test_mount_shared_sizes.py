@@ -8,9 +8,9 @@ import unittest
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
+from mounting import FUSE
 from remora import scale
 from shared_mounts import SharedMounts, UnderRun, at_once, errno_of, libc, read, write
-from test_mount import FUSE
 
 NOBODY = 65534
 SIZES = (5000, 5001, 300_000, 4096, 7, 0, 12)  # within a page, across pages, and to nothing

@@ -6,9 +6,9 @@ import subprocess
 import sys
 import unittest
 
+from mounting import FUSE
 from remora import READY_S, full, scale, wait_for
 from shared_mounts import SharedMounts, at_once, errno_of, write
-from test_mount import FUSE
 
 SWITCH = 128  # the byte of the index that each user of the database locks
 

@@ -6,10 +6,10 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from metrics import metric
+from mounting import FUSE
 from remora import free_ports, wait_for
 from shared_mounts import SharedMounts, read, write
-from test_mount import FUSE
-from test_mount_shared_locks import metric
 
 MIB = 1 << 20
 FOREIGN = b"a line from another node\n"

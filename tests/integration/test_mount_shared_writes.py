@@ -12,10 +12,10 @@ import sys
 import unittest
 from concurrent.futures import ThreadPoolExecutor, wait
 
+from mounting import FUSE, mounted
 from remora import READY_S, Api, Cluster, full, wait_for
 from restarts import Service
 from shared_mounts import SharedMounts, at_once, errno_of, libc, read, scatter, write
-from test_mount import FUSE, mounted
 
 REWRITE = os.O_RDWR | os.O_CREAT | os.O_TRUNC
 APPEND = os.O_WRONLY | os.O_APPEND

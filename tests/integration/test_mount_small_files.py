@@ -1,16 +1,16 @@
 """What small files cost in a mount, in FUSE requests and in files of the store, and that the savings lose nothing."""
 import collections
 import contextlib
-import glob
 import os
 import re
 import shutil
 import subprocess
 import unittest
 
+from file_calls import read, write
+from mounting import FUSE, mounted
+from processes import threads_of
 from remora import Alone, wait_for
-from test_mount import FUSE, mounted
-from test_mount_writing import read, write
 
 FILES = 50
 OPCODES = {1: "lookup", 3: "getattr", 4: "setattr", 14: "open", 15: "read", 16: "write", 22: "getxattr", 25: "flush", 35: "create"}
@@ -28,12 +28,6 @@ def alone():
         node.cli("volume", "create", "v")
         with mounted(node, "v", "--commit", "manual") as top:
             yield node, top
-
-
-def threads_of(pid):
-    for task in glob.glob(f"/proc/{pid}/task/*"):
-        with contextlib.suppress(OSError):  # The thread has ended.
-            yield task, read(f"{task}/comm")
 
 
 @contextlib.contextmanager

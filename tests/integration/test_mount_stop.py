@@ -5,8 +5,8 @@ import os
 import pathlib
 import unittest
 
+from mounting import FUSE, mounted
 from remora import Alone, Cluster, Threads, scale, wait_for
-from test_mount import FUSE, mounted
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse and root")

@@ -10,9 +10,9 @@ import time
 import unittest
 
 from disks import REFUSED, Disk
+from file_calls import read, write
+from mounting import FUSE, alone, mounted
 from remora import LONG, REMORA, Alone, Cluster, Node, Threads, free_ports, scratch, wait_for
-from test_mount import FUSE, mounted
-from test_mount_writing import alone, read, write
 
 
 class Trouble(unittest.TestCase):

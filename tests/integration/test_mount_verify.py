@@ -4,9 +4,9 @@ import sys
 import unittest
 
 from damage import MIB, content, put_source, rot, wait_held
+from file_calls import read
+from mounting import FUSE, mounted
 from remora import Cluster
-from test_mount import FUSE, mounted
-from test_mount_writing import read
 
 
 class Verifying(unittest.TestCase):

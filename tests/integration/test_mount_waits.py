@@ -10,33 +10,16 @@ import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
+from file_calls import read
+from mounting import DEVICES, FUSE, mounted
+from processes import paused, status
 from remora import Cluster, Node, Threads, free_ports, scratch, wait_for
-from test_mount import DEVICES, FUSE, mounted
 
 MIB = 1 << 20
 
 
-def read(path):
-    with open(path, "rb") as file:
-        return file.read()
-
-
 def published(node, name):
     return node.cli("cat", "v", f"/{name}", check=None).stdout
-
-
-@contextlib.contextmanager
-def paused(node):
-    node.pause()
-    try:
-        yield
-    finally:
-        node.resume()
-
-
-def status(task, key):
-    with open(f"/proc/{task}/status") as file:
-        return next(line.split()[1] for line in file if line.startswith(f"{key}:"))
 
 
 class ColdFiles(unittest.TestCase):

@@ -17,9 +17,10 @@ import unittest
 import unittest.mock
 
 import remora
+from file_calls import read
+from mounting import FUSE, mounted
+from processes import paused
 from restarts import KERNEL
-from test_mount import FUSE, mounted
-from test_mount_waits import paused, read
 
 MIB = 1 << 20
 LARGE = 16 * MIB

@@ -1,6 +1,5 @@
 """Writing through a mount: programs find what POSIX promises them, and other nodes find what was committed."""
 # Labels: slice
-import contextlib
 import ctypes
 import errno
 import fcntl
@@ -17,27 +16,9 @@ import sys
 import threading
 import unittest
 
+from file_calls import RENAME_EXCHANGE, RENAME_NOREPLACE, libc, read, renameat2, write
+from mounting import FUSE, alone, mounted
 from remora import Alone, ApiError, Cluster, Node, Threads, free_ports, run, scratch, wait_for
-from test_mount import FUSE, mounted
-
-libc = ctypes.CDLL(None, use_errno=True)
-RENAME_NOREPLACE, RENAME_EXCHANGE = 1, 2
-
-
-def renameat2(old, new, flags):
-    if libc.renameat2(-100, os.fsencode(old), -100, os.fsencode(new), flags) != 0:
-        number = ctypes.get_errno()
-        raise OSError(number, os.strerror(number), old)
-
-
-def write(path, data):
-    with open(path, "wb") as file:
-        file.write(data)
-
-
-def read(path):
-    with open(path, "rb") as file:
-        return file.read()
 
 
 def describe(top):
@@ -99,14 +80,6 @@ def work(top):
     os.unlink(at("gone"))
     os.mkdir(at("gone"))
     os.rmdir(at("gone"))
-
-
-@contextlib.contextmanager
-def alone():
-    with Alone() as node:
-        node.cli("volume", "create", "v")
-        with mounted(node, "v") as path:
-            yield node, path
 
 
 ACCESS, DEFAULT = "system.posix_acl_access", "system.posix_acl_default"

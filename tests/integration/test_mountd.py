@@ -18,8 +18,8 @@ import time
 import unittest
 
 from mountd import MOUNTD, OTHER, UNLISTED, USER, Helper, as_user, descriptors_of, mounts_below, owned_directory, unmount_below, unprivileged_node
+from mounting import FUSE, KERNEL, mounted
 from remora import READY_S, AloneTest, Threads, scratch, wait_for
-from test_mount import FUSE, KERNEL, mounted
 
 REPLY, HELLO, MOUNT, UNMOUNT, TUNE, NOTIFIER, HOLD, GET, DROP, CLEAR, REGISTER, UNREGISTER, BIND, LOOKUP = range(1, 15)
 PACKET = struct.Struct("=4sIi16s100s4096s")

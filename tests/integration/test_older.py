@@ -5,8 +5,8 @@ import unittest
 import bucket_cluster
 import buckets
 import remora
+from purges import MIB, found, put, wait_complete
 from releases import RELEASE_0_2, RELEASE_0_3, assert_files, needs_refused, restart, work_as_client
-from test_purge import MIB, found, put, wait_complete
 
 PATH = "upgrade that node to Remora 0.4 first"
 

@@ -8,8 +8,9 @@ import time
 import unittest
 
 import remora
-from test_mount import FUSE, mounted
-from test_mount_waits import paused, read
+from file_calls import read
+from mounting import FUSE, mounted
+from processes import paused
 
 SIZE = 6 << 20
 

@@ -22,9 +22,9 @@ import botocore.handlers
 import buckets
 import origin_types
 import remora
+from mounting import mounts
 from origin_types import TypedCluster
 from origins import MemoryBucket, OriginCluster
-from test_guides import mounts
 
 MIB = 1 << 20
 SIZES = {"tiny": 9, "d/small": 70000, "d/a b+%é": 300000, "chunk": MIB, "d/e/two": MIB + 9, "large": 6 * MIB + 100}

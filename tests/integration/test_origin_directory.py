@@ -10,8 +10,8 @@ import unittest
 import guides
 import remora
 from mountd import OTHER, USER, as_user, install_programs
+from mounting import mounts
 from origin_types import Directory, TypedCluster, tree_of
-from test_guides import mounts
 
 MIB = 1 << 20
 needs_root = unittest.skipUnless(os.geteuid() == 0, "only root can act for other users")

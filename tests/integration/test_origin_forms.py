@@ -5,10 +5,10 @@ import random
 import unittest
 
 import remora
+from mounting import mounts
 from origins import TOKEN, MemoryBucket, OriginCluster
 from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import at_once
-from test_guides import mounts
 
 MIB = 1 << 20
 noise = random.Random(1).randbytes

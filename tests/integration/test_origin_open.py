@@ -3,11 +3,11 @@ import os
 import unittest
 
 import remora
+from mounting import mounted
 from origin_urls import UrlCase
+from queries import ask
 from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import at_once, read
-from test_guides import ask
-from test_mount import mounted
 
 
 class Open(UrlCase):

@@ -11,9 +11,10 @@ import unittest
 
 import file_share
 import remora
+from mounting import mounts
 from origin_types import Directory, Share, TypedCluster
+from queries import ask
 from shared_mounts import at_once
-from test_guides import ask, mounts
 
 MIB = 1 << 20
 LANE_THREADS = 16

@@ -10,12 +10,11 @@ import unittest
 
 import origin_types
 import remora
-from csi import Failure, Machine
+from csi import NEEDS, Failure, Machine
+from mounting import mounts
 from origin_types import TypedCluster, tree_of
 from releases import PREVIOUS, needs_previous
 from shared_mounts import at_once
-from test_csi import NEEDS
-from test_guides import mounts
 
 MIB = 1 << 20
 PACKAGE = pathlib.Path(__file__).resolve().parents[2] / "node/python/src"

@@ -6,7 +6,7 @@ import unittest
 from unittest import mock
 
 import remora
-from test_origin_data import MIB, Case, needs_fuse, noise, refusal
+from origin_case import MIB, Case, needs_fuse, noise, refusal
 
 
 class Versions(Case):

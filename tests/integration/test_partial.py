@@ -11,11 +11,11 @@ import unittest
 from collections.abc import Iterator
 
 import remora
+from audit_log import records, scoped_key
 from bucket_cluster import BucketCluster
+from mounting import FUSE, mounted
+from purges import found, put, states, wait_complete
 from restarts import Service, needs_resend
-from test_audit import records, scoped_key
-from test_mount import FUSE, mounted
-from test_purge import found, put, states, wait_complete
 
 NAMES = [f"{number:05}" for number in range(2500)]  # Smaller volumes are not read in slices.
 LAST = f"data/{NAMES[-1]}"

@@ -7,12 +7,12 @@ import subprocess
 import unittest
 
 import yaml
+from checkout import CONTAINERS
 from guides import environment
 from hub_server import Hub
 from mountd import USER, Helper, as_user, install_programs, mounts_below, owned_directory, unmount_below
+from mounting import FUSE
 from remora import READY_S, Alone, ApiError, Cluster, wait_for
-from test_manifests import CONTAINERS
-from test_mount import FUSE
 
 # Writes a checkpoint and does not commit it. With PREEMPTED in the environment, it does so when it gets SIGTERM.
 TRAINER = """

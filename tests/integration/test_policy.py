@@ -6,8 +6,8 @@ import shutil
 import subprocess
 import unittest
 
+from mounting import FUSE
 from remora import REMORA, Api, ApiError, Cluster, free_ports, wait_for
-from test_mount import FUSE
 
 STRANGER = 54321
 GROUP = 54322

@@ -3,7 +3,7 @@ import sys
 import unittest
 
 import preemptions
-from test_mount import FUSE
+from mounting import FUSE
 
 
 class Preemptions(unittest.TestCase):

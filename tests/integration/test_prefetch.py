@@ -5,8 +5,8 @@ import random
 import unittest
 
 import metrics
+from mounting import FUSE, mounted
 from remora import Cluster, free_ports, wait_for
-from test_mount import FUSE, mounted
 
 MIB = 1 << 20
 IMAGE, CLASSES, PER_CLASS = 70_000, 20, 20  # A commit carries smaller files to the caches by itself.

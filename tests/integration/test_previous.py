@@ -9,12 +9,12 @@ import bucket_cluster
 import buckets
 import origins
 import remora
+from committing import increment
+from lease_calls import ask
+from mounting import mounted, needs_fuse
+from purges import MIB, answer, found, put
 from releases import PREVIOUS, assert_files, needs_previous, restart, work_as_client
 from shared_mounts import at_once, errno_of, read, write
-from test_conditional import increment, needs_fuse
-from test_leases import ask
-from test_mount import mounted
-from test_purge import MIB, answer, found, put
 
 
 def upgrade_in_steps(cluster, volume):

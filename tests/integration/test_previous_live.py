@@ -10,10 +10,9 @@ import unittest
 import bucket_cluster
 import remora
 import restart_workloads
+from mounting import mounted, needs_fuse
 from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import read, write
-from test_conditional import needs_fuse
-from test_mount import mounted
 
 WORKLOADS = "random_io", "sqlite", "names", "commits"
 INCREMENT = """

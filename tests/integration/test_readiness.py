@@ -5,8 +5,8 @@ import shutil
 import unittest
 
 import yaml
+from checkout import CONTAINERS
 from remora import READY_S, SLOW, ApiError, Cluster, Threads, Writer, clear, wait_for
-from test_manifests import CONTAINERS
 
 with open(os.path.join(CONTAINERS, "kubernetes/founders.yaml"), encoding="utf-8") as manifest:
     SERVICE, _, FOUNDERS = yaml.safe_load_all(manifest)

@@ -5,7 +5,8 @@ import unittest
 import buckets
 import guides
 import remora
-from test_guides import OneNode, mounts, tree, write_tree
+from guide_case import OneNode, tree, write_tree
+from mounting import mounts
 
 
 class Recipes(OneNode):

@@ -1,11 +1,10 @@
 """The limits in docs/reference/limits.md are the values of the constants in the C sources."""
-import functools
 import re
 import unittest
 
 import guides
+from c_constants import constant
 
-ROOT = guides.DOCS.parent
 UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40, "s": 1000, "minutes": 60_000, "hours": 3_600_000}
 
 # The key is a row's label up to its first semicolon. The value has an expression for each number in the row's second column, in bytes
@@ -134,29 +133,6 @@ UNCHECKED = [
     "bulk connections: 1 MiB inbound, 1.5 MiB outbound", "data channel: send queues",
     "data channel: received chunks, until they are written", "**total**",
 ]
-
-
-@functools.cache
-def sources() -> list[tuple[str, str]]:
-    """The stem and the text of each C source, without comments and line continuations."""
-    return [(path.stem, re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(encoding="utf-8"), flags=re.S))
-            for folder in ("replica", "gossip", "node") for path in (ROOT / folder).rglob("*.[ch]")]
-
-
-@functools.cache
-def constant(reference: str, near: str = ""):
-    """The value of NAME or FILE.NAME, which is a macro, or the default of an option if it is in lower case.
-
-    Definitions in the file `near` and in the header of its module have priority."""
-    stem, _, name = reference.rpartition(".")
-    pattern = rf"#define {name} +(.+)" if name.isupper() else rf"[.>]{name} = ([^,;}}]+)"
-    found = [(file, body) for file, text in sources() if stem in ("", file) and name in text for body in re.findall(pattern, text)]
-    found = [(file, body) for file, body in found if near.startswith(file)] or found
-    assert len(found) == 1, f"{reference} must have one definition, but has {found}"
-    file, body = found[0]
-    body = re.sub(r"\(\w+_t\)|U?INT64_C|(?<=\d)u(ll)?\b", "", body)
-    body = re.sub(r"sizeof (\w+)", r"(len(\1) + 1)", body).replace(" / ", " // ")
-    return eval(re.sub(r"\b[A-Z]\w+", lambda macro: repr(constant(macro[0], file)), body))
 
 
 def evaluate(expression: str) -> float:

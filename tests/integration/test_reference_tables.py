@@ -6,7 +6,7 @@ import unittest
 
 import guides
 import remora
-from test_reference_limits import constant
+from c_constants import constant
 
 ROOT = guides.DOCS.parent
 

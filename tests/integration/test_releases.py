@@ -4,10 +4,10 @@ import json
 import os
 import unittest
 
+from file_calls import read
+from follow_case import Following
+from mounting import FUSE, mounted
 from remora import wait_for
-from test_follow import Following
-from test_mount import FUSE, mounted
-from test_mount_waits import read
 
 SIZE = 100_000
 

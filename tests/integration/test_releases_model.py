@@ -9,8 +9,8 @@ import signal
 import unittest
 
 import remora
+from mounting import FUSE
 from restarts import Service, needs_resend
-from test_mount import FUSE
 
 LOADS = 100
 VERSIONS = 4

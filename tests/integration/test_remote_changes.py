@@ -10,9 +10,11 @@ import sys
 import unittest
 
 import metrics
+from disks import MIB
+from file_calls import read
+from mounting import FUSE, mounted
+from processes import paused
 from remora import ApiError, Cluster, free_ports, full, wait_for
-from test_mount import FUSE, mounted
-from test_mount_waits import MIB, paused, read
 
 SIZE = 24 * MIB + 1000
 GUIDE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "../../docs/guides/damage.md")

@@ -7,9 +7,9 @@ import subprocess
 import unittest
 
 import remora
+from mounting import FUSE, mounted
 from releases import PREVIOUS, needs_previous, restart
 from remora import Cluster, wait_for
-from test_mount import FUSE, mounted
 
 OLD, GOOD, HALF = b"\0old" * 2000, b"\0good" * 2000, b"\0half"
 

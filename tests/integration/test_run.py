@@ -9,8 +9,8 @@ import subprocess
 import unittest
 
 from mountd import OPEN_FUSE
+from mounting import FUSE
 from remora import REMORA, SLOW, Alone, free_ports, Node, scratch
-from test_mount import FUSE
 
 USER = 1000  # an ordinary user; there need be no name for the number
 

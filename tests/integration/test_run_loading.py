@@ -5,8 +5,8 @@ import signal
 import unittest
 
 import remora
+from mounting import FUSE
 from terminal import Terminal
-from test_mount import FUSE
 
 ROWS = 6
 FOOTER = "remora: loading"

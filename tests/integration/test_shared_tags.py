@@ -5,9 +5,10 @@ import unittest
 import unittest.mock
 from typing import Any
 
+import purges
 import remora
-import test_purge
-from test_tags import answer, change, fill, needs_fuse, put, tree
+from mounting import needs_fuse
+from tag_volume import answer, change, fill, put, tree
 
 
 def enable(node: remora.Node) -> None:
@@ -66,7 +67,7 @@ class OneNode(remora.AloneTest):
         node.cli("volume", "create", "v", "--shared-tags")
         put(node, "/copy", b"harmless")
         node.cli("tag", "v", "before")
-        secret = test_purge.put(node, "/secret", 100)
+        secret = purges.put(node, "/secret", 100)
         node.cli("rm", "v", "/copy")
         node.cli("cp", "v", "/secret", "/copy")
         for name in ("one", "two"):
@@ -78,7 +79,7 @@ class OneNode(remora.AloneTest):
             self.assertRaisesRegex(remora.ApiError, "NOTFOUND", api.read, view, "copy")
         self.assertEqual(answer(node, "tag", "v", "after")["files"], 0)
         self.assertEqual([list(tree(node, f"v@{name}")) for name in ("before", "one", "two", "after")], [["/copy"], [], [], []])
-        self.assertEqual(test_purge.found(node, secret), [])
+        self.assertEqual(purges.found(node, secret), [])
         node.cli("mkdir", "v", "/d")
         self.assertEqual(answer(node, "volume", "info", "v")["directories"], 1)
 
@@ -113,7 +114,7 @@ class ManyNodes(unittest.TestCase):
 
         def work(node: remora.Node) -> None:
             for _ in range(remora.scale(4, 50)):
-                data = test_purge.put(node, f"/{node.name}", 5000)
+                data = purges.put(node, f"/{node.name}", 5000)
                 node.cli("tag", "v", node.name, "--force")
                 node.cli("tag", f"v@{node.name}", "production", "--force")
                 self.assertEqual(node.cli("cat", f"v@{node.name}", f"/{node.name}").stdout, data)

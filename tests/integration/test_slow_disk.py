@@ -10,8 +10,8 @@ import unittest
 import urllib.request
 
 import remora
+from mounting import FUSE
 from slow_disk import SlowDisk
-from test_mount import FUSE
 
 MIB = 1 << 20
 BUFFER = 32 * MIB  # an eighth of the cache

@@ -10,8 +10,8 @@ import random
 import unittest
 
 import remora
+from mounting import FUSE
 from slow_disk import SlowDisk
-from test_mount import FUSE
 
 MIB = 1 << 20
 CHECKPOINT = random.Random(1).randbytes(64 * MIB)

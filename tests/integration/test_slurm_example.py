@@ -9,8 +9,8 @@ import unittest
 
 import guides
 import remora
+from mounting import mounts
 from origin_types import Directory
-from test_guides import mounts
 
 STAND_INS = {"srun": 'while [ "${1#--}" != "$1" ]; do shift; done; exec "$@"', "sbcast": 'exec cp "$@"',
              "hostname": "echo 127.0.0.1", "scancel": "true"}

@@ -10,8 +10,8 @@ import unittest
 
 import remora
 from disks import MIB
-from test_mount import mounted
-from test_space import SpaceTest, needs_disks, needs_fuse
+from mounting import mounted
+from space_case import SpaceTest, needs_disks, needs_fuse
 
 DISK_MIB = 128
 # The reserve, twice the reserve to leave the state disk_full, the databases, and chunks in flight

@@ -8,7 +8,7 @@ import unittest
 import remora
 from disks import MIB, REFUSED, Disk
 from memory_group import MemoryGroup
-from test_mount import FUSE
+from mounting import FUSE
 
 LIMIT = 192 * MIB
 PIECE = random.Random(1).randbytes(MIB)

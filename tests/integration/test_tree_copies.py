@@ -7,24 +7,11 @@ import unittest
 
 import metrics
 import remora
+from committing import MIB, catch_up, fill, write
+from queries import info
 from remora import ApiError, Cluster, full, scale, wait_for
 
-MIB = 1 << 20
 LARGE, SMALL = os.urandom(3 * MIB), os.urandom(1000)
-
-
-def write(node, volume, files):
-    """Commits {path: data}; None removes the path."""
-    with node.api() as api:
-        view = api.view(volume)
-        for path, data in files.items():
-            if data is None:
-                api.call("fs.remove", view=view, path=path, recursive=True)
-            elif len(data) > MIB:
-                node.cli("put", "-f", volume, "-", path, input=data)
-            else:
-                api.write(view, path, data, force=True)
-        api.commit(view)
 
 
 def create(node, volume, files):
@@ -32,28 +19,8 @@ def create(node, volume, files):
     write(node, volume, files)
 
 
-def fill(node, volume, n, name="file", data=lambda i: b"%d" % i):
-    """n files, a hundred in each directory."""
-    with node.api() as api:
-        view = api.view(volume)
-        for first in range(0, n, 1000):
-            entries = [{"path": f"d{i // 100}/{name}{i}", "kind": "file", "data": data(i)} for i in range(first, min(n, first + 1000))]
-            api.call("fs.put", view=view, entries=entries, parents=True)
-        api.commit(view, timeout_ms=600000)
-    catch_up(node, volume)
-
-
 def diff(node, *arguments):
     return node.cli("diff", *arguments).stdout.decode().splitlines()
-
-
-def catch_up(node, volume):
-    """Waits until the node has applied all commits. On a busy machine, a very large one exceeds the default timeout."""
-    node.cli("ls", volume, "--timeout", "600")
-
-
-def info(node, volume):
-    return json.loads(node.cli("volume", "info", volume, "--json").stdout)
 
 
 def commits(node, volume):

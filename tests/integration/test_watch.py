@@ -5,9 +5,9 @@ import signal
 import subprocess
 import unittest
 
+from file_calls import read
+from follow_case import Following
 from remora import REMORA, ApiError, full, scale, wait_for
-from test_follow import Following
-from test_mount_waits import read
 
 
 class Watching(Following):

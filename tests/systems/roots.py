@@ -19,6 +19,8 @@ CACHE = pathlib.Path(os.environ.get("REMORA_ROOTS", TOP / "build/roots"))
 USER = "ada"
 
 needs_root = unittest.skipUnless(os.geteuid() == 0 and os.path.exists("/dev/fuse"), "needs root and /dev/fuse")
+FILES = pathlib.Path(os.environ.get("REMORA_PORTABLE", TOP / "build/dist"))
+WITH_FILES = f"--bind-ro={FILES}:/files"
 
 
 def _call(function, *arguments):

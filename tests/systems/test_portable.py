@@ -1,6 +1,5 @@
 """The archive and the wheel of node/portable/build.sh, on systems that have nothing else. REMORA_PORTABLE is their directory."""
 import os
-import pathlib
 import re
 import shutil
 import subprocess
@@ -10,9 +9,7 @@ import roots
 import guides
 import http_servers
 import remora
-
-FILES = pathlib.Path(os.environ.get("REMORA_PORTABLE", roots.TOP / "build/dist"))
-WITH_FILES = f"--bind-ro={FILES}:/files"
+from roots import FILES, WITH_FILES
 
 
 def setup(kind):

@@ -5,7 +5,7 @@ import shutil
 import unittest
 
 import roots
-from test_portable import WITH_FILES
+from roots import WITH_FILES
 
 RANK = """#!/bin/sh
 echo "rank $SLURM_PROCID on $(hostname): $(cat "$MODEL/config.json") $(sha256sum <"$MODEL/weights")"

@@ -13,7 +13,7 @@ import chart
 import kubelet
 import nodes
 import pytest
-from test_containers import read
+from container_examples import read
 
 IMAGE = "localhost/remora:latest"
 KEY = 7410  # the group that may read the secret

@@ -1,7 +1,8 @@
 #!/bin/sh
 # Remora among what its users have, in current versions: Python with its frameworks and Kubernetes from conda-forge, containers by podman, and
 # Prometheus' own check of the alert rules.
-# usage: ecosystem/run.sh BUILD [jobs]   `jobs` selects the frameworks' jobs
+# usage: ecosystem/run.sh BUILD [jobs]
+# `jobs` selects the frameworks' jobs, which belong to the gate; the default is all other tests.
 # It needs root and micromamba. The first run downloads some GB into build/ecosystem.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -20,8 +21,18 @@ others=$PWD/build/ecosystem
 "$others/bin/python" -m pip install -q --upgrade botocore cryptography fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint triton
 
 export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin"
-[ "${2:-}" != jobs ] || exec "$others/bin/python" -m pytest -q -rfEs -p no:cacheprovider tests/python/test_frameworks.py \
-    tests/ecosystem/test_jobs.py tests/ecosystem/test_kernel_cache.py tests/ecosystem/test_in_place.py tests/ecosystem/test_preempted.py
+JOBS="tests/python/test_frameworks.py tests/ecosystem/test_jobs.py tests/ecosystem/test_kernel_cache.py
+    tests/ecosystem/test_in_place.py tests/ecosystem/test_preempted.py"
+
+run_pytest() {
+    "$others/bin/python" -m pytest -q -rfEs -p no:cacheprovider "$@"
+}
+
+if [ "${2:-}" = jobs ]; then
+    # shellcheck disable=SC2086 # words on purpose
+    run_pytest $JOBS
+    exit
+fi
 
 # The CSI conformance tests and the provisioner are published only as Go modules and images.
 build_go() { # PROGRAM MODULE@VERSION
@@ -36,9 +47,13 @@ build_go csi-provisioner github.com/kubernetes-csi/external-provisioner/v6@v6.3.
 export REMORA_TEST_LONG=1
 "$others/bin/python" tests/integration/test_s3_botocore.py
 for tests in python ecosystem; do
-    "$others/bin/python" -m pytest -q -p no:cacheprovider "tests/$tests"
+    # shellcheck disable=SC2046,SC2086 # words on purpose
+    run_pytest $(printf ' --ignore=%s' $JOBS) "tests/$tests"
 done
-REMORA_TEST_CACHE_TIME=1s "$others/bin/python" -m pytest -q -p no:cacheprovider tests/ecosystem/test_jobs.py
+(
+    export REMORA_TEST_CACHE_TIME=1s # The gate runs these jobs without a cache time.
+    run_pytest tests/ecosystem/test_jobs.py
+)
 # The system's Python has no PyTorch, so only this run includes the training job.
 REMORA_FUSE=1 "$others/bin/python" tests/integration/test_mount_restarts.py -k kills -k upgrade
 REMORA_FUSE=1 "$others/bin/python" tests/integration/test_releases_model.py

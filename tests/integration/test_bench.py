@@ -220,12 +220,22 @@ class Link(unittest.TestCase):
         self.assertIn(b"n2 is offline", voter.cli("bench", "n2", check=3).stderr)
         self.assertIsNone(bench(voter)["link"])
 
+    @remora.full("it waits for a timeout")
+    def test_one_open_bulk_port_serves_both_directions(self):
+        voter, cache = self.pair(serves_metrics=False).nodes
+        links.block_bulk_port(voter)
+
+        link = bench(cache)["link"]
+        for direction in DIRECTIONS:
+            self.assertGreater(link[direction]["rate"], 0)
+
     @remora.full("it waits for timeouts")
-    def test_a_silent_peer_and_a_blocked_port_give_reasons_instead_of_figures(self):
+    def test_a_silent_peer_and_blocked_ports_give_reasons_instead_of_figures(self):
         """Each takes a timeout, so they run at the same time."""
         silent = self.pair(program=os.environ["REMORA_NEXT"], environment={"REMORA_WITHOUT": MODULE})
         blocked = self.pair(serves_metrics=False)
-        links.block_bulk_port(blocked[1])
+        for node in blocked.nodes:
+            links.block_bulk_port(node)
         results = {}
         with remora.Threads(lambda _: results.update(silent=bench(silent[2], check=1)),
                             lambda _: results.update(blocked=bench(blocked[2], check=1))):
@@ -235,8 +245,8 @@ class Link(unittest.TestCase):
             self.assertIn("does not answer the test", results["silent"]["link"][direction]["problem"])
             self.assertIn("unless the link is slower", results["silent"][direction]["text"])
         link = results["blocked"]["link"]
-        self.assertGreater(link["receive"]["rate"], 0)
-        self.assertIsNone(link["send"]["rate"])
+        self.assertEqual([link[direction]["rate"] for direction in DIRECTIONS], [None, None])
+        self.assertIn("n1 cannot connect to the bulk port of this node", link["receive"]["problem"])
         self.assertIn("this node cannot connect to the bulk port of n1", link["send"]["problem"])
 
     @remora.full("it waits for a timeout")

@@ -58,9 +58,27 @@ class CacheSize(unittest.TestCase):
         self.assertIn(b"take 12 MiB, and this node caches at most 6 MiB", refused.stderr)
 
         node.cli("warm", "train", "shard0", "--wait")
+        refused = node.cli("warm", "train", "shard0", "shard1", "--wait", check=5)
+        self.assertIn(b"take 8 MiB", refused.stderr, "the local file counts too")
+
         node.cli("pin", "train", "--wait")
         remora.wait_for("the status shows the download", lambda: re.search(
             rb"buckets and origins: sent .*, received \d\d\.\d MiB", node.cli("cluster", "status").stdout))
+
+    def test_a_voter_warms_pinned_files_beyond_its_cache_size_while_they_are_missing(self):
+        bucket = self.enterContext(Bucket())
+        for i in range(3):
+            bucket.put(f"train/shard{i}", noise(4 * MIB))
+        cluster = self.enterContext(OriginCluster(1, ["--cache-size", "6M"], endpoint=bucket.url))
+        node = cluster[1]
+        cluster.create("train")
+        bucket.fault = lambda request, response: refusal(403, "AccessDenied")
+
+        node.cli("pin", "train", "shard0")
+        self.assertIn(b"take 8 MiB", node.cli("warm", "train", check=5).stderr)
+
+        node.cli("pin", "train", "shard1")
+        node.cli("warm", "train")
 
 
 class OneNode(Case):

@@ -18,6 +18,10 @@ void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t s
 void gossip_cache_set_quota(struct gossip_peer *peer, uint64_t bytes);
 /* The quota that applies to a volume's data. It is 0 if there is none, or if this voter keeps all that data. */
 uint64_t gossip_cache_quota_of(const struct gossip_peer *peer, const struct replica_id *volume);
+/* Whether the quota covers the content once it is local: no lasting pin leads to it, and this node does not
+ * keep it as a voter. It costs a few seeks. */
+bool gossip_cache_counts_toward_quota(const struct gossip_peer *peer,
+                                      const struct replica_content_id *content);
 /* Whether the view has a commit in flight. Its data cannot be evicted until this node has applied it, which is later than
  * the view reports it as done. */
 bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view);

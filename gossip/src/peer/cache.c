@@ -25,6 +25,12 @@ uint64_t gossip_cache_quota_of(const struct gossip_peer *peer, const struct repl
     return peer->retention.quota.bytes;
 }
 
+bool gossip_cache_counts_toward_quota(const struct gossip_peer *peer,
+                                      const struct replica_content_id *content)
+{
+    return retention_usage_counts_toward_quota(&peer->retention, content);
+}
+
 bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view)
 {
     return quorum_writer_find(&peer->quorum, view) != NULL;

@@ -335,6 +335,7 @@ struct look {
     const struct replica_id *volume;
     const struct replica_map *map;
     const struct retention_pin *pin; /* of a commit, a time, or a tag in a layer */
+    size_t pins_n;                   /* Only the first pins count. The lasting ones precede the held ones. */
     size_t names;
 };
 
@@ -369,7 +370,7 @@ static int is_name_pinned(void *context, struct replica_path name)
     const struct retention_pins *pins = &look->retention->pins;
     if (++look->names > NAMES_LOOKED_AT)
         return 1;
-    for (size_t i = 0; i < pins->n; i++)
+    for (size_t i = 0; i < look->pins_n; i++)
         if (replica_id_equal(&pins->items[i]->volume, look->volume) && keeps_name(look, pins->items[i], name))
             return 1;
     return 0;
@@ -425,28 +426,45 @@ static int is_pinned_in(void *context, const struct replica_id *volume)
     const struct attached_volume *attached = attached_volume_find(look->retention->table, volume);
     size_t i = 0;
     int rv;
-    while (i < pins->n && !replica_id_equal(&pins->items[i]->volume, volume))
+    while (i < look->pins_n && !replica_id_equal(&pins->items[i]->volume, volume))
         i++;
-    if (i == pins->n || attached == NULL || is_deleted(look->retention, volume))
+    if (i == look->pins_n || attached == NULL || is_deleted(look->retention, volume))
         return 0;
     look->volume = volume;
     look->names = 0;
     look->map = replica_volume_map(attached->volume);
     rv = replica_map_reference_current_names(look->map, look->content, is_name_pinned, look);
-    for (; rv == 0 && i < pins->n; i++)
+    for (; rv == 0 && i < look->pins_n; i++)
         rv = is_pinned_in_version(look, pins->items[i]);
     return rv;
+}
+
+static int is_pinned_by_first(const struct gossip_retention *retention, size_t pins_n,
+                              const struct replica_content_id *content, bool *ret_pinned)
+{
+    struct look look = {.retention = retention, .content = content, .pins_n = pins_n};
+
+    assert(pins_n <= retention->pins.n);
+
+    *ret_pinned = false;
+    if (pins_n == 0)
+        return 0;
+
+    int rv = replica_map_reference_volumes(retention->map, content, is_pinned_in, &look);
+    if (rv == 0)
+        rv = replica_layer_each_volume(retention->log, content, is_pinned_in, &look);
+    *ret_pinned = rv > 0;
+    return rv > 0 ? 0 : rv;
 }
 
 int retention_pins_keep(const struct gossip_retention *retention, const struct replica_content_id *content,
                         bool *ret_pinned)
 {
-    struct look look = {.retention = retention, .content = content};
-    int rv = retention->pins.n == 0
-                 ? 0
-                 : replica_map_reference_volumes(retention->map, content, is_pinned_in, &look);
-    if (rv == 0 && retention->pins.n > 0)
-        rv = replica_layer_each_volume(retention->log, content, is_pinned_in, &look);
-    *ret_pinned = rv > 0;
-    return rv > 0 ? 0 : rv;
+    return is_pinned_by_first(retention, retention->pins.n, content, ret_pinned);
+}
+
+int retention_pins_keep_lasting(const struct gossip_retention *retention,
+                                const struct replica_content_id *content, bool *ret_pinned)
+{
+    return is_pinned_by_first(retention, retention->pins.lasting_n, content, ret_pinned);
 }

@@ -265,6 +265,9 @@ void retention_quota_note_growth(const struct gossip_retention *retention, struc
 
 /* Errors: IO, NOMEM. */
 int retention_usage_init(struct gossip_retention *retention, uint64_t limit, uint64_t seed);
+/* As gossip_cache_counts_toward_quota. */
+bool retention_usage_counts_toward_quota(const struct gossip_retention *retention,
+                                         const struct replica_content_id *content);
 /* Chunks have arrived from a peer. */
 void retention_usage_arrive(struct gossip_retention *retention, const struct replica_content_id *content,
                             struct replica_range range);
@@ -335,6 +338,9 @@ void retention_pins_forget(struct gossip_retention *retention, const struct repl
 /* Whether a pinned path leads to content now. */
 int retention_pins_keep(const struct gossip_retention *retention, const struct replica_content_id *content,
                         bool *ret_pinned);
+/* The same, without the pins that calls hold while they run. */
+int retention_pins_keep_lasting(const struct gossip_retention *retention,
+                                const struct replica_content_id *content, bool *ret_pinned);
 /* As gossip_peer_pin_at. */
 struct gossip_pin retention_pins_at(const struct gossip_retention *retention, size_t i);
 

@@ -95,7 +95,8 @@ static int is_kept_for_volume(void *context, const struct replica_id *volume)
     return rv != 0 ? rv : is_kept;
 }
 
-static bool is_kept_by_seat(struct gossip_retention *retention, const struct replica_content_id *content)
+static bool is_kept_by_seat(const struct gossip_retention *retention,
+                            const struct replica_content_id *content)
 {
     return retention->usage.seats_n > 0 &&
            replica_map_reference_volumes(retention->map, content, is_kept_for_volume,
@@ -195,6 +196,16 @@ static void apply_pins(struct gossip_retention *retention, const struct replica_
             cache_unpark(cache, entry);
         at = segment.first + cache_segment_chunks(cache);
     }
+}
+
+bool retention_usage_counts_toward_quota(const struct gossip_retention *retention,
+                                         const struct replica_content_id *content)
+{
+    bool is_pinned;
+
+    if (retention_pins_keep_lasting(retention, content, &is_pinned) != 0 || is_pinned)
+        return false;
+    return !is_kept_by_seat(retention, content);
 }
 
 /* Arrivals and uses */

@@ -6,8 +6,8 @@
  * content is fetched once, however many names it has. Without `wait` the caller is answered before FETCHING:
  * a warm goes on without him, and what is pinned is brought here by pin_keeper.c, which calls this for it.
  *
- * The targets of symbolic links are only known after FINDING, and could have been evicted during it. So if there are
- * any, they are held as well, and FINDING runs a second time. */
+ * The targets of symbolic links are only known after FINDING, and could have been evicted during it. So if
+ * there are any, they are held as well, and FINDING runs a second time. */
 #include "fs/files/fetch_queue.h"
 #include "fs/files/file_name.h"
 #include "gossip/cache.h"
@@ -33,7 +33,8 @@
 /* Without progress, unless the call says otherwise: holders that cannot be reached are waited for so long. */
 #define PATIENCE_MS 30000
 #define MIB         ((uint64_t)1 << 20)
-/* Objects that an origin may refuse before a call gives up. With expired credentials, each file would cost a request. */
+/* Objects that an origin may refuse before a call gives up. With expired credentials, each file would cost a
+ * request. */
 #define REFUSALS_MAX 256
 
 struct warming {
@@ -53,6 +54,9 @@ struct warming {
     uint64_t claimed_bytes;           /* … and those that had their space already */
     uint64_t own_kept_bytes;          /* own_kept_bytes(), when the peer was asked what it can evict */
     uint64_t space_from_ms;
+    uint64_t quota;                     /* of a voter; 0 if none applies to this call */
+    struct replica_content_id *counted; /* toward the quota, whether local or not; sorted like `missing` */
+    size_t counted_n, counted_capacity;
     size_t pinned;                   /* paths whose pins are made */
     struct node_fetch_queue *queue;  /* NULL: FETCHING has not begun */
     struct replica_space_wait space; /* that others have */
@@ -74,6 +78,7 @@ static void free_warming(void *state)
     node_fetch_queue_destroy(&warming->queue);
     api_selection_close(&warming->selection);
     free(warming->missing);
+    free(warming->counted);
     free(warming);
 }
 
@@ -284,8 +289,8 @@ static uint64_t excess(uint64_t a, uint64_t b)
     return a > b ? a - b : 0;
 }
 
-/* The local parts of the missing files, which the peer reports as kept because the call holds them. It reports a file
- * that is being fetched as in use instead. */
+/* The local parts of the missing files, which the peer reports as kept because the call holds them. It
+ * reports a file that is being fetched as in use instead. */
 static uint64_t own_kept_bytes(const struct warming *warming)
 {
     const struct gossip_swarm *swarm = gossip_peer_swarm(api_peer(warming->call));
@@ -296,8 +301,9 @@ static uint64_t own_kept_bytes(const struct warming *warming)
     return bytes;
 }
 
-/* Whether what is missing fits if `evictable` bytes are evicted, or all but `kept` bytes of other files. Each figure alone
- * is too cautious: the first lacks files that are being read, and the second counts shared chunks more than once. */
+/* Whether what is missing fits if `evictable` bytes are evicted, or all but `kept` bytes of other files. Each
+ * figure alone is too cautious: the first lacks files that are being read, and the second counts shared
+ * chunks more than once. */
 static bool fits(const struct warming *warming, uint64_t evictable, uint64_t kept, uint64_t *ret_space)
 {
     const struct node_capacity capacity = node_space_measure(api_node(warming->call->api));
@@ -335,24 +341,23 @@ static void check_evictable(struct warming *warming, struct gossip_released rele
         fail_too_large(warming, space);
 }
 
-/* A voter would fetch data beyond its quota, and evict it right after the call. Pinned data does not count. */
+/* A voter would fetch data beyond its quota, and evict as much right after the call. */
 static void check_quota(const struct warming *warming)
 {
-    struct api_call *call = warming->call;
-    const bool is_pinned = warming->pins || !replica_id_is_zero(&call->kept);
-    const uint64_t quota = gossip_cache_quota_of(api_peer(call), &warming->selection.volume);
+    uint64_t bytes = 0;
 
     assert(warming->has_searched);
 
-    if (is_pinned || quota == 0 || warming->total_bytes <= quota)
+    for (size_t i = 0; i < warming->counted_n; i++)
+        bytes += warming->counted[i].length;
+    if (bytes <= warming->quota)
         return;
 
-    api_call_fail(
-        call, REPLICA_E_NOSPACE,
-        "%s: the files that are not local yet take %llu MiB, and this node caches at most %llu MiB; "
-        "raise its --cache-size, or keep the files with `remora pin`",
-        warming->name, (unsigned long long)((warming->total_bytes + MIB - 1) / MIB),
-        (unsigned long long)(quota / MIB));
+    api_call_fail(warming->call, REPLICA_E_NOSPACE,
+                  "%s: the files to cache take %llu MiB, and this node caches at most %llu MiB; "
+                  "raise its --cache-size, or keep the files with `remora pin`",
+                  warming->name, (unsigned long long)((bytes + MIB - 1) / MIB),
+                  (unsigned long long)(warming->quota / MIB));
 }
 
 static void look_for_space(struct api_call *call)
@@ -380,6 +385,21 @@ static void look_for_space(struct api_call *call)
 
 /* Finding */
 
+/* Contents beyond MISSING_MAX are left out, which can only make check_quota more lenient. Errors: NOMEM. */
+static int count_toward_quota(struct warming *warming, const struct replica_content_id *content)
+{
+    if (warming->quota == 0 || warming->counted_n == MISSING_MAX)
+        return 0;
+    if (!gossip_cache_counts_toward_quota(api_peer(warming->call), content))
+        return 0;
+
+    if (replica_grow(&warming->counted, warming->counted_n, &warming->counted_capacity,
+                     sizeof *warming->counted) != 0)
+        return REPLICA_E_NOMEM;
+    warming->counted[warming->counted_n++] = *content;
+    return 0;
+}
+
 static int visit(void *context, struct replica_path path, const struct replica_entry *entry)
 {
     struct warming *warming = context;
@@ -387,6 +407,9 @@ static int visit(void *context, struct replica_path path, const struct replica_e
     const struct replica_content_id *content = &entry->blob.content;
     (void)path;
     if (entry->blob.kind == REPLICA_BLOB_CONTENT) {
+        if (count_toward_quota(warming, content) != 0)
+            return REPLICA_E_NOMEM;
+
         /* A content whose file was removed is missing, too. */
         if (content->length > 0 && (replica_contents_state(contents, content) < REPLICA_CONTENTS_FILLED ||
                                     replica_contents_glance(contents, content) == REPLICA_E_CORRUPT)) {
@@ -416,18 +439,17 @@ static void count_missing(struct warming *warming, const struct replica_content_
     warming->claimed_bytes += part.claimed < content->length ? part.claimed : content->length;
 }
 
-static void sort_missing(struct warming *warming)
+/* Sorts the contents and removes duplicates. Returns how many are left. */
+static size_t sort_unique(struct replica_content_id *contents, size_t n)
 {
-    size_t n = 0;
-    if (warming->missing_n > 0)
-        qsort(warming->missing, warming->missing_n, sizeof *warming->missing, compare_contents);
-    for (size_t i = 0; i < warming->missing_n; i++) {
-        if (n > 0 && replica_content_id_equal(&warming->missing[n - 1], &warming->missing[i]))
-            continue;
-        count_missing(warming, &warming->missing[i]);
-        warming->missing[n++] = warming->missing[i];
-    }
-    warming->missing_n = n;
+    size_t left = 0;
+
+    if (n > 0)
+        qsort(contents, n, sizeof *contents, compare_contents);
+    for (size_t i = 0; i < n; i++)
+        if (left == 0 || !replica_content_id_equal(&contents[left - 1], &contents[i]))
+            contents[left++] = contents[i];
+    return left;
 }
 
 /* Brings the call's share of STRANGERS_MAX up to date. False: all calls together exceed that limit. */
@@ -437,7 +459,8 @@ static bool update_share(struct warming *warming)
     if (!warming->is_strangers)
         return true;
     api->warm_contents -= warming->found;
-    warming->found = warming->missing_n + warming->selection.targets_bytes / sizeof *warming->missing;
+    warming->found =
+        warming->missing_n + warming->counted_n + warming->selection.targets_bytes / sizeof *warming->missing;
     api->warm_contents += warming->found;
     return api->warm_contents <= STRANGERS_MAX;
 }
@@ -450,8 +473,8 @@ static void on_not_held(struct api_call *call, void *context, int code, const ui
         api_call_fail_answer(call, warming->name, code, result, n);
 }
 
-/* Protects one path and its targets from eviction until the call ends. The keeper's paths are pinned already: their
- * pins get the targets that the links have now. */
+/* Protects one path and its targets from eviction until the call ends. The keeper's paths are pinned already:
+ * their pins get the targets that the links have now. */
 static void hold(struct warming *warming, size_t index)
 {
     const struct api_selection *selection = &warming->selection;
@@ -475,7 +498,7 @@ static bool hold_targets(struct warming *warming)
             hold(warming, i);
     if (selection->targets_bytes == 0)
         return false;
-    warming->files = warming->bytes = warming->missing_n = 0;
+    warming->files = warming->bytes = warming->missing_n = warming->counted_n = 0;
     api_selection_rewind(selection);
     return true;
 }
@@ -489,7 +512,12 @@ static void on_found(struct warming *warming)
                       warming->selection.first_broken);
         return;
     }
-    sort_missing(warming);
+
+    warming->counted_n = sort_unique(warming->counted, warming->counted_n);
+    warming->missing_n = sort_unique(warming->missing, warming->missing_n);
+    for (size_t i = 0; i < warming->missing_n; i++)
+        count_missing(warming, &warming->missing[i]);
+
     if (is_keeper)
         api_pin_keeper_searched(call->api, &call->kept);
     warming->has_searched = true;
@@ -535,6 +563,9 @@ static void begin_warming(struct api_call *call)
     warming->is_strangers = !is_keeper && !api_is_own(call);
     warming->seq = replica_volume_state(api_call_replica(call))->applied_seq;
     warming->waits = true;
+    if (!is_keeper && !warming->pins)
+        warming->quota = gossip_cache_quota_of(api_peer(call), &call->volume_id);
+
     if (is_keeper) { /* What is pinned need not be held. */
         if (api_selection_of_pins(call, &call->volume_id, &warming->selection) != 0)
             api_call_fail(call, REPLICA_E_NOMEM, NULL);

@@ -31,6 +31,20 @@ class Open(UrlCase):
             remora.wait_for("the mount does not follow", lambda: sorted(os.listdir(follower)) == ["new", "old"])
             self.assertEqual(os.listdir(f"{fixed}/d"), ["old"])
 
+    def test_a_reload_that_finds_nothing_names_the_refresh(self) -> None:
+        self.put({"old": b"1"})
+        self.voter.cli("volume", "create", self.prefix)
+        top = self.enterContext(mounted(self.voter, self.url))
+        plain = self.enterContext(mounted(self.voter, self.prefix, name="plain"))
+        self.put({"new": b"2"})
+
+        self.assertIn(f"`remora refresh {self.name()}`", self.voter.cli("reload", top).stderr.decode())
+        self.assertEqual(self.voter.cli("reload", plain).stderr, b"nothing changed\n")
+
+        self.voter.cli("refresh", self.name())
+        self.assertEqual(self.voter.cli("reload", top).stderr, b"")
+        self.assertEqual(sorted(os.listdir(top)), ["new", "old"])
+
     def test_a_missing_prefix_is_an_error(self) -> None:
         self.put({"a/f": b"1"})
         self.job("true")

@@ -36,6 +36,28 @@ static void print_reload(struct cli *cli, const struct remora_reload *reload)
                                field_bool("more", reload->more)));
 }
 
+/* A reload shows the last listing of an origin, so it misses what has changed there since. A refresh does not
+ * affect the mount of a version. */
+static void suggest_refresh(struct cli *cli)
+{
+    struct cli_value *list = NULL;
+
+    if (cli->quiet || cli->json)
+        return;
+
+    (void)cli_call_bare(cli->remora, "mount.list", NULL, -1, &list);
+    CLI_EACH (mount, list, "mounts") {
+        const struct replica_id view = cli_value_id(mount, "view");
+        const bool is_reloaded = memcmp(cli->view.id, view.bytes, sizeof view.bytes) == 0;
+        const bool is_version = cli_value_text(mount, "at")[0] != '\0';
+
+        if (is_reloaded && !is_version && cli_value_has(mount, "origin"))
+            cli_say(cli, "to see changes in %s, run `remora refresh %s` before the reload",
+                    cli_value_label(cli_value_get(mount, "origin"), "url"), cli_value_label(mount, "volume"));
+    }
+    cli_value_destroy(&list);
+}
+
 int cli_views_reload(struct cli *cli)
 {
     struct remora_reload reload;
@@ -46,6 +68,8 @@ int cli_views_reload(struct cli *cli)
     if (error != 0)
         return cli_call_fail(cli, error, NULL);
     print_reload(cli, &reload);
+    if (reload.changed_n == 0 && !reload.more)
+        suggest_refresh(cli);
     remora_reload_free(&reload);
     return 0;
 }

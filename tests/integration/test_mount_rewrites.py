@@ -327,8 +327,8 @@ class BackgroundCommits(Mounted):
 
         torn, good = json.loads(self.voter.cli("log", "v", "--json").stdout)["commits"]
         self.assertEqual((torn["background"], good["background"]), (True, False))
-        for said in failed.stderr, self.voter.cli("log", "v").stderr:
-            self.assertIn(f"`remora restore v@{good['commit']} PATH`", said.decode())
+        self.assertIn(b"`remora log v PATH`", failed.stderr)
+        self.assertIn(f"`remora restore v@{good['commit']} PATH`", self.voter.cli("log", "v").stderr.decode())
         versions = self.voter.cli("log", "v", "model").stdout.splitlines()
         self.assertEqual([line.endswith(b"(background)") for line in versions], [True, False])
 

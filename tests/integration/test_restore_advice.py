@@ -121,16 +121,18 @@ class Advice(unittest.TestCase):
         commit = f"{self.node.program} commit {self.place}"
         said = self.run_script("commit=auto", f'printf good >"$0"; {commit}; exec >"$0"; printf "\\0half"; kill -9 $$')
         self.assertEqual(self.published("model"), HALF)
-        self.assertNotIn(b"no explicit commit", said)
+        self.assertNotIn(b"v@COMMIT", said)
         self.assertNotIn(b"set aside", said)
 
         self.voter.cli("restore", self.suggested_version(said), "/")
         self.assertEqual(self.published("model"), b"good")
 
-    def test_a_run_without_an_explicit_commit_says_so(self) -> None:
+    def test_a_run_without_an_explicit_commit_is_not_undone(self) -> None:
         self.node.cli("put", "v", "-", "/model", input=OLD)
         self.assertNotIn(b"remora restore", self.run_script("commit=auto", "exit 1"))
-        self.assertIn(b"this run has made no explicit commit", self.run_script("commit=auto", 'printf good >"$0"; exit 1'))
+
+        said = self.run_script("commit=auto", 'printf good >"$0"; exit 1')
+        self.assertEqual(re.findall(rb"`remora restore (\S+)", said), [b"v@COMMIT"])
 
     def test_a_shared_run_names_no_commit(self) -> None:
         said = self.run_script("shared", 'exec >"$0"; printf "\\0half"; kill -9 $$')
@@ -155,6 +157,20 @@ class Advice(unittest.TestCase):
         self.node.start().wait_cluster()
         wait_for("nothing is set aside", lambda: b"lost+found-" in self.voter.cli("ls", "v").stdout)
         self.assertEqual(self.published("model"), GOOD)
+
+    def test_changes_that_the_node_commits_are_not_offered_for_resuming(self) -> None:
+        self.node = self.cluster.add("idle", "--background-commit", "3600").start()
+        self.node.wait_cluster()
+        with self.node.api() as api:
+            view = api.call("view.open", volume="v", label="run-killed", auto=True)["view"]
+            api.call("fs.mkdir", view=view, path="unpublished")
+
+            said = self.run_script("commit=auto", "true")
+            self.assertIn(b"the node will publish them", said)
+            self.assertNotIn(b"--label", said)
+
+            api.call("view.hold", view=view, hold=True)
+            self.assertIn(b"--label run-killed", self.run_script("commit=auto", "true"))
 
     def test_kept_changes_may_be_half_written(self) -> None:
         self.assertIn(b"including any half-written file", self.run_script("commit=success", 'printf half >"$0"; exit 1'))

@@ -68,7 +68,7 @@ class Running(unittest.TestCase):
             inner = f"{REMORA} run -v v:{place}-2 -- true"  # The outer run's changes are no leftovers while it runs.
             result = node.cli("run", "-v", f"v:{place}", "--label", "job", "--", "sh", "-c", f"echo 1 >{place}/f; {inner}; exit 7", check=7)
             self.assertNotIn(b"earlier run", result.stderr)
-            self.assertIn(b"1 earlier run, which this run does not see. `remora run --label job", node.cli("run", "-v", f"v:{place}", "--", "true").stderr)
+            self.assertIn(b"1 earlier run, which this run does not see\n  `remora run --label job", node.cli("run", "-v", f"v:{place}", "--", "true").stderr)
             self.assertNotIn(b"earlier run", node.cli("run", "-v", f"v:{place}", "--label", "job", "--", "true").stderr)
 
     def test_a_failed_program_publishes_nothing_and_can_be_taken_up_again(self):

@@ -56,6 +56,8 @@ static bool lacks_majority(const struct cli_value *volume, const char *name, cha
         const char *state = cli_value_label(voter, "state");
         if (strcmp(state, "alive") == 0)
             continue;
+        if (strcmp(state, "left") == 0)
+            state = "stopped";
         if (used > 0 && (size_t)used < size)
             used += snprintf(ret_text + used, size - (size_t)used, "%s %s is %s", away > 0 ? "," : "",
                              cli_value_label(voter, "name"), state);
@@ -108,7 +110,7 @@ static int on_asking(void *context, uint64_t bytes, uint64_t total)
 }
 
 /* Asks on a connection of its own, since the verb's is busy with the call that waits. */
-static bool ask(const struct cli *cli, char *ret_text, size_t size)
+static bool ask(const struct cli *cli, const char *about, char *ret_text, size_t size)
 {
     struct cli_value *status = NULL;
     char volume[CLI_VIEW_TEXT];
@@ -120,7 +122,7 @@ static bool ask(const struct cli *cli, char *ret_text, size_t size)
     remora_on_progress(remora, on_asking, NULL);
     if (cli_call_bare(remora, "cluster.status", NULL, -1, &status) == 0) {
         find_volume(cli, remora, volume);
-        is_found = find_lack(cli, volume, status, ret_text, size);
+        is_found = find_lack(cli, about != NULL ? about : volume, status, ret_text, size);
     } else {
         snprintf(ret_text, size, "the node does not answer; see its log");
         is_found = !cli_interrupted();
@@ -131,6 +133,11 @@ static bool ask(const struct cli *cli, char *ret_text, size_t size)
 }
 
 void cli_patience_look(struct cli *cli, uint64_t bytes)
+{
+    cli_patience_look_at(cli, NULL, bytes);
+}
+
+void cli_patience_look_at(struct cli *cli, const char *volume, uint64_t bytes)
 {
     struct cli_patience *patience = &cli->patience;
     char text[CLI_MESSAGE_MAX];
@@ -144,7 +151,7 @@ void cli_patience_look(struct cli *cli, uint64_t bytes)
     if (now - patience->since_ms < CLI_SILENCE_MS || now - patience->looked_ms < LOOK_MS)
         return;
     patience->looked_ms = now;
-    if (!ask(cli, text, sizeof text))
+    if (!ask(cli, volume, text, sizeof text))
         return;
     patience->told = true;
     left_ms = cli->timeout_ms - (now - patience->since_ms);

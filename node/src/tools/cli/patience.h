@@ -15,5 +15,7 @@ void cli_patience_begin(struct cli *cli);
 void cli_patience_end(struct cli *cli);
 /* bytes: as the progress callback has them; while they grow, nobody needs to be told. */
 void cli_patience_look(struct cli *cli, uint64_t bytes);
+/* The same for a volume that the command's words do not name, such as that of a URL. */
+void cli_patience_look_at(struct cli *cli, const char *volume, uint64_t bytes);
 
 #endif

@@ -38,9 +38,8 @@ void cli_last_explicit_suggest(struct cli *cli, const char *volume, const struct
     if (last->commit[0] == '\0' || last->later_n == 0)
         return;
 
-    cli_say(cli,
-            "if a save was interrupted, `remora restore %s@%s PATH` returns the directory PATH to the last "
-            "explicit commit (%s), and undoes there the %zu later background %s",
-            volume, last->commit, CLI_TIME(last->time_ms), last->later_n,
-            replica_plural(last->later_n, "commit", "commits"));
+    cli_say(cli, "%s: if a save was interrupted, you can return to the last explicit commit (%s):", volume,
+            CLI_TIME(last->time_ms));
+    cli_say(cli, "  `remora restore %s@%s PATH` undoes %zu background %s in the directory PATH", volume,
+            last->commit, last->later_n, replica_plural(last->later_n, "commit", "commits"));
 }

@@ -1,11 +1,14 @@
 #include "tools/cli/run/advice.h"
 
 #include "fs/mount/mount.h"
+#include "platform/process/quote.h"
 #include "replica/plural.h"
 #include "replica/view_aside.h"
 #include "tools/cli/mount/last_explicit.h"
+#include "tools/cli/output/format.h"
 #include "tools/cli/view.h"
 
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -16,10 +19,25 @@
 struct leftovers {
     const struct remora_view *own;
     struct cli_value *mounts; /* the answer of mount.list */
+    bool has_automatic;       /* The node commits these by itself, so n does not count them. */
     size_t n;
     char label[CLI_VIEW_TEXT]; /* of the newest */
     uint64_t written_ms, bytes;
 };
+
+/* Prints one of the user's choices below a warning. Like the warning, it also appears with --quiet. */
+__attribute__((format(printf, 1, 2))) static void offer(const char *format, ...)
+{
+    char line[CLI_MESSAGE_MAX];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+
+    cli_format_tame(line);
+    fprintf(stderr, "  %s\n", line);
+}
 
 static bool is_in_use(const struct leftovers *leftovers, const struct replica_id *view)
 {
@@ -44,6 +62,12 @@ static void count_leftover(void *context, const struct cli_value *view)
     if (cli_value_number(view, "dirty") == 0 || label[0] == '\0' || starts_with(label, NODE_MOUNT_LABEL) ||
         starts_with(label, CLI_VIEW_IMPORT_LABEL) || is_in_use(leftovers, &id))
         return;
+
+    if (cli_value_bool(view, "auto") && !cli_value_bool(view, "held")) {
+        leftovers->has_automatic = true;
+        return;
+    }
+
     leftovers->n++;
     if (cli_value_number(view, "written_ms") < leftovers->written_ms)
         return;
@@ -60,12 +84,19 @@ static void mention_leftovers(struct cli *cli, const char *volume, const struct 
     if (cli_call_bare(cli->remora, "mount.list", NULL, -1, &leftovers.mounts) == 0)
         (void)cli_view_each(cli, &query, count_leftover, &leftovers);
     cli_value_destroy(&leftovers.mounts);
-    if (leftovers.n > 0)
-        cli_warn("%s: this node keeps unpublished changes of %zu earlier %s, which this run does not see. "
-                 "`remora run --label %s ...` "
-                 "resumes the newest (%s), and `remora discard` lists all",
-                 volume, leftovers.n, replica_plural(leftovers.n, "run", "runs"), leftovers.label,
-                 CLI_SIZE(leftovers.bytes));
+
+    if (leftovers.has_automatic)
+        cli_warn("%s: this run does not see the last changes of an earlier program; the node will publish "
+                 "them, or set them aside in lost+found-TIME-ID",
+                 volume);
+    if (leftovers.n == 0)
+        return;
+
+    cli_warn("%s: this node keeps unpublished changes of %zu earlier %s, which this run does not see", volume,
+             leftovers.n, replica_plural(leftovers.n, "run", "runs"));
+    offer("`remora run --label %s ...` resumes the newest run (%s)", node_quote_path(leftovers.label).text,
+          CLI_SIZE(leftovers.bytes));
+    offer("`remora discard` lists all unpublished changes");
 }
 
 static unsigned long number_in(const char *variable)
@@ -102,6 +133,27 @@ void advice_after_failure(const struct mount_words *words)
                  words->directory);
 }
 
+/* Scripts take the label from the last line of the output, as `remora run --help` promises. */
+void advice_tell_kept(const struct mount_words *words, const char *run_label, const char *view_label,
+                      bool has_failed)
+{
+    const struct node_quoted view = node_quote_path(view_label);
+    const char *caveat = has_failed ? ", including any half-written file" : "";
+
+    cli_warn("the changes to %s are kept on this node and not published", words->volume);
+    offer("`remora commit %s --label %s` publishes them%s", words->volume, view.text, caveat);
+    offer("`remora discard %s --label %s` drops them", words->volume, view.text);
+    offer("`remora run --label %s ...` resumes with them", node_quote_path(run_label).text);
+}
+
+void advice_tell_left_to_node(const struct mount_words *words)
+{
+    cli_warn("%s: the last changes may not be published; the node commits them when it stops or starts again",
+             words->volume);
+    offer("look for unfinished files in the volume's directory lost+found-TIME-ID");
+    offer("`remora discard` lists the changes that stay uncommitted");
+}
+
 /* A node that has stopped since cannot report what it has set aside, so the directories are found by the time in their names. */
 void advice_tell_aside(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
                        uint64_t began_ms)
@@ -118,9 +170,8 @@ void advice_tell_aside(struct cli *cli, const struct mount_words *words, const s
     CLI_EACH (entry, list, "entries") {
         const char *name = cli_value_label(entry, "name");
         if (starts_with(name, "lost+found-"))
-            cli_warn("%s: files that were unfinished, or could have replaced newer work, were set aside in "
-                     "%s%s/%s; "
-                     "their committed versions are intact",
+            cli_warn("%s: unfinished or conflicting files were set aside in %s%s/%s; their committed "
+                     "versions are intact",
                      words->volume, words->sub[0] != '\0' ? "/" : "", words->sub, name);
     }
     cli_value_destroy(&list);
@@ -136,21 +187,23 @@ void advice_suggest_restore(struct cli *cli, const struct mount_words *words, ui
         return;
 
     /* In the log, the commit of a file that a shared mount has closed looks like an explicit one. */
-    if (words->options.shared || cli_last_explicit_find(cli, volume, &last) != 0) {
-        cli_say(cli,
-                "if a save was interrupted, `remora restore %s@COMMIT PATH` returns the directory PATH to a "
-                "commit "
-                "before it; `remora log %s` lists the commits",
-                volume, volume);
+    const bool has_log = !words->options.shared && cli_last_explicit_find(cli, volume, &last) == 0;
+    if (has_log && last.later_n == 0)
+        return;
+
+    cli_say(cli,
+            "%s: files saved by renaming are complete; if the program has left another one half-written:",
+            volume);
+
+    const bool has_explicit = has_log && last.commit[0] != '\0';
+    if (has_explicit && last.time_ms >= began_ms) {
+        cli_say(cli, "  `remora restore %s@%s PATH` returns PATH to the last explicit commit (%s)", volume,
+                last.commit, CLI_TIME(last.time_ms));
         return;
     }
 
-    cli_last_explicit_suggest(cli, volume, &last);
-    if (last.later_n > 0 && last.time_ms < began_ms)
-        cli_say(cli,
-                "%s: this run has made no explicit commit, so all that it has saved is in background "
-                "commits; to keep "
-                "its last complete save, take the COMMIT for `remora restore %s@COMMIT PATH` from `remora "
-                "log %s FILE`",
-                volume, volume, volume);
+    /* An explicit commit from before the run is not named, because it would undo all of the run's saves. */
+    cli_say(cli,
+            "  `remora log %s PATH` lists its versions, and `remora restore %s@COMMIT PATH` restores one",
+            volume, volume);
 }

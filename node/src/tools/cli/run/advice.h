@@ -10,6 +10,12 @@ void advice_give(struct cli *cli, const struct mount_words *words, const struct 
 /* The program has failed. The node never learns of a write to a read-only mount, so this can only guess. */
 void advice_after_failure(const struct mount_words *words);
 
+/* The changes stay unpublished. The two labels differ if the run has mounted the volume more than once. */
+void advice_tell_kept(const struct mount_words *words, const char *run_label, const char *view_label,
+                      bool has_failed);
+/* The node has not said what is left in a view with automatic commits. */
+void advice_tell_left_to_node(const struct mount_words *words);
+
 /* For a mount with automatic commits whose program has failed. began_ms is the wall time at which the run began. */
 void advice_tell_aside(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
                        uint64_t began_ms);

@@ -10,6 +10,7 @@
 #include "tools/cli/run/command.h"
 #include "tools/cli/run/enclosure.h"
 #include "tools/cli/run/loading.h"
+#include "tools/cli/run/offline.h"
 #include "tools/cli/run/reminder.h"
 #include "tools/cli/view.h"
 #include "tools/cli/volume/origin.h"
@@ -136,7 +137,7 @@ static bool commits_automatically(const struct run_place *place)
 static int create_if_missing(struct cli *cli, const char *name)
 {
     int error = cli_call_bare(cli->remora, "volume.info",
-                              FIELDS(field_text("name", name), field_bool("local", true)), -1, NULL);
+                              FIELDS(field_text("name", name), field_bool("reload", false)), -1, NULL);
     if (error == 0)
         return 0;
 
@@ -144,24 +145,37 @@ static int create_if_missing(struct cli *cli, const char *name)
     return error == 0 ? 0 : cli_call_fail(cli, error, name);
 }
 
+/* Returns an error of remora.h. */
+static int open_view(struct cli *cli, struct run_place *place)
+{
+    const struct mount_words *words = &place->words;
+    const unsigned flags = (words->options.read_only ? REMORA_READ_ONLY : 0u) |
+                           (commits_automatically(place) ? REMORA_AUTO : 0u) |
+                           (cli_flag(cli, "local") ? REMORA_LOCAL : 0u);
+
+    if (words->options.scratch)
+        return cli_view_open_scratch(cli, words->volume, words->sub, place->label, &place->view);
+    return cli_view_open(cli, words->volume, words->sub, place->label, flags, &place->view);
+}
+
 static int open_place(struct run *run, size_t at)
 {
     struct run_place *place = &run->places[at];
-    unsigned flags = (place->words.options.read_only ? REMORA_READ_ONLY : 0u) |
-                     (commits_automatically(place) ? REMORA_AUTO : 0u) |
-                     (cli_flag(run->cli, "local") ? REMORA_LOCAL : 0u);
-    int error = cli_mount_require(run->cli, &place->words.options);
-    if (error == 0 && place->words.creates)
-        error = create_if_missing(run->cli, place->words.name);
-    if (error != 0)
-        return error;
+
+    int code = cli_mount_require(run->cli, &place->words.options);
+    if (code != 0)
+        return code;
+
+    /* The view comes first, so :create adds no second wait for the voters of an existing volume. */
     label_place(run, at);
-    if (place->words.options.scratch)
-        error = cli_view_open_scratch(run->cli, place->words.volume, place->words.sub, place->label,
-                                      &place->view);
-    else
-        error =
-            cli_view_open(run->cli, place->words.volume, place->words.sub, place->label, flags, &place->view);
+    int error = open_view(run->cli, place);
+    if (place->words.creates && (error == REPLICA_E_NOTFOUND || error == REPLICA_E_DELETED)) {
+        code = create_if_missing(run->cli, place->words.name);
+        if (code != 0)
+            return code;
+        error = open_view(run->cli, place);
+    }
+
     place->is_open = error == 0;
     if (error == 0)
         return 0;
@@ -367,27 +381,6 @@ static int check_refusals(struct run *run, const struct run_place *place)
                : 0;
 }
 
-static void tell_kept(const struct run *run, const struct run_place *place, bool has_failed)
-{
-    const char *caveat = has_failed ? " as they are, including any half-written file" : "";
-
-    cli_warn(
-        "the changes to %s are kept on this node and not published: `remora run --label %s ...` resumes "
-        "with them, `remora commit %s --label %s` publishes them%s, `remora discard %s --label %s` drops "
-        "them; `remora discard` lists all uncommitted changes",
-        place->words.volume, run->label, place->words.volume, place->label, caveat, place->words.volume,
-        place->label);
-}
-
-/* The node has not said what is left in a view with automatic commits. */
-static void tell_left_to_node(const struct run_place *place)
-{
-    cli_warn(
-        "%s: the node commits the last changes by itself when it stops or starts again, and sets unfinished "
-        "files aside in a directory lost+found-TIME-ID; `remora discard` lists what stays uncommitted",
-        place->words.volume);
-}
-
 /* Publishes what is to be published, and lets go of all that holds nothing more. 0 or the first exit code. */
 static int end_places(struct run *run, bool has_run, bool has_succeeded)
 {
@@ -420,9 +413,9 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
             advice_suggest_restore(run->cli, &place->words, run->began_ms);
         /* What is not published is kept in the store, and can be taken up again. */
         if (is_automatic && code != 0)
-            tell_left_to_node(place);
+            advice_tell_left_to_node(&place->words);
         else if (changes > 0 || code != 0)
-            tell_kept(run, place, has_failed);
+            advice_tell_kept(&place->words, run->label, place->label, has_failed);
         else if (place->is_open)
             (void)remora_view_close(run->cli->remora, &place->view);
     }
@@ -541,6 +534,8 @@ int cli_verb_run(struct cli *cli)
             code = cli_resolve_mount(cli, &run.places[i].words);
     for (size_t i = 0; i < run.n && code == 0; i++)
         code = open_place(&run, i);
+    if (code == CLI_UNAVAILABLE && cli->remora != NULL)
+        offline_suggest_local(cli);
     for (size_t i = 0; i < run.n && code == 0; i++)
         if (mount_options_publishes(&run.places[i].words.options) && !cli->quiet)
             advice_give(cli, &run.places[i].words, &run.places[i].view);

@@ -136,7 +136,9 @@ static int find_kept(struct fsck *fsck)
 {
     struct cli *cli = fsck->cli;
     struct cli_value *info = NULL;
-    const int code = cli_call_method(cli, "volume.info", FIELDS(CLI_VOLUME(cli, cli->args.words[0])), &info);
+    const struct field *params =
+        FIELDS(field_text("name", cli->args.words[0]), field_bool("reload", !cli_flag(cli, "local")));
+    const int code = cli_call_method(cli, "volume.info", params, &info);
     fsck->keeps = cli_value_bool(info, "kept");
     fsck->checks_bucket = !cli_flag(cli, "local") && cli_value_has(info, "bucket") &&
                           cli_value_get(info, "bucket")->type == REPLICA_PACK_MAP;

@@ -1,6 +1,7 @@
 #include "tools/cli/volume/refresh.h"
 
 #include "replica/plural.h"
+#include "tools/cli/patience.h"
 
 struct request {
     const char *volume;
@@ -9,16 +10,23 @@ struct request {
     int *error; /* Unless NULL, it gets the call's error, which is then not printed. */
 };
 
+struct waiting {
+    struct cli *cli;
+    const char *volume;
+};
+
 /* A listing has no total, so it gets a counter in place of a bar. */
 static int show_keys(void *context, uint64_t keys, uint64_t total)
 {
-    struct cli *cli = context;
+    const struct waiting *waiting = context;
+    struct cli *cli = waiting->cli;
     (void)total;
     if (keys > 0 && cli->errors_on_terminal && !cli->quiet) {
         cli_progress_hide(&cli->progress);
         fprintf(stderr, "listing: %llu keys", (unsigned long long)keys);
         cli->progress.lines = 1;
     }
+    cli_patience_look_at(cli, waiting->volume, keys);
     return cli_interrupted();
 }
 
@@ -40,7 +48,9 @@ static int call_refresh(struct cli *cli, struct request request, struct cli_valu
     int code = cli_connect(cli);
     if (code != 0)
         return code;
-    remora_on_progress(cli->remora, show_keys, cli);
+
+    struct waiting waiting = {.cli = cli, .volume = request.volume};
+    remora_on_progress(cli->remora, show_keys, &waiting);
     const int error =
         cli_call_try(cli, "volume.refresh",
                      FIELDS(field_text("name", request.volume), field_bool("if_missing", request.if_missing),

@@ -26,6 +26,7 @@ class Up(MachineTest):
         screen = self.sh("remora volume create -q v; echo hello | remora put -q v - f; remora status")
         for text in "first is working", "only here  volume v (6 B)", "0 node failures", node["log"]:
             self.assertIn(text, screen)
+        self.assertIn("needs three storage nodes; `remora invite --storage`", screen)
 
         self.assertEqual(self.json("remora down"), {"stopped": True})
         self.assertEqual(self.json("remora down"), {"stopped": False})

@@ -91,7 +91,7 @@ static int complain(struct node_mount *mount, int code)
         snprintf(mount->message, sizeof mount->message, "%s: could not be mounted without root; %s; %s",
                  mount->path,
                  access("/usr/bin/fusermount3", X_OK) != 0 && access("/bin/fusermount3", X_OK) != 0
-                     ? "it needs fusermount3, of the package fuse3"
+                     ? "install the package fuse3 for its fusermount3, or use `remora run`, which needs none"
                      : "fusermount3 has refused, and the node's standard error has its reason. The user "
                        "needs a name and write access to the directory, and AppArmor may allow only $HOME, "
                        "/mnt, /media and /tmp",

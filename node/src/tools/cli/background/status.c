@@ -70,8 +70,11 @@ static void print_survival(const struct background_summary *summary)
     else if (summary->storage_nodes >= BACKGROUND_SUMMARY_REDUNDANT && !summary->has_offline_voter)
         printf("0 node failures for now: the cluster is adding voters on its %zu storage nodes\n",
                summary->storage_nodes);
-    else
+    else if (summary->has_offline_voter)
         printf("0 node failures: volume %s needs more storage nodes online\n", summary->weakest);
+    else
+        printf("0 node failures: volume %s needs three storage nodes; `remora invite --storage` adds them\n",
+               summary->weakest);
 
     if (in_buckets > 0)
         printf(ROW "%zu %s can be recovered from a bucket even if all nodes are lost\n", "", in_buckets,

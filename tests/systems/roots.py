@@ -17,6 +17,7 @@ import remora
 SUITES = {11: "bullseye", 12: "bookworm", 13: "trixie"}
 CACHE = pathlib.Path(os.environ.get("REMORA_ROOTS", TOP / "build/roots"))
 USER = "ada"
+AS_USER = ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--reset-env"]
 
 needs_root = unittest.skipUnless(os.geteuid() == 0 and os.path.exists("/dev/fuse"), "needs root and /dev/fuse")
 FILES = pathlib.Path(os.environ.get("REMORA_PORTABLE", TOP / "build/dist"))
@@ -43,6 +44,13 @@ def minimal(release):
     return CACHE / SUITES[release]
 
 
+def setup(kind):
+    """The README's commands for the archive or the wheel, in a home directory that has the downloaded files."""
+    commands = [command for command in guides.commands("../README.md", "Install") if command.startswith({"archive": "tar ", "wheel": "pip "}[kind])]
+    assert commands, kind
+    return "\n".join(["cp /files/*.tar.gz /files/*.whl .", *commands])
+
+
 class Root:
     def __init__(self, path):
         self.path = path
@@ -51,7 +59,7 @@ class Root:
         """Returns all that a shell script prints. The options are those of systemd-nspawn."""
         # An ordinary user has no capabilities, and may open /dev/fuse, as udev arranges on a real machine.
         shell = ["sh", "-ec", 'mknod -m 666 /dev/fuse c 10 229; exec "$@"', "sh"]
-        shell += ["setpriv", f"--reuid={USER}", f"--regid={USER}", "--clear-groups", "--reset-env"] if as_user else []
+        shell += AS_USER if as_user else []
         command = _call("in_root", self.path, *options, *shell, "sh", "-ec", f"cd; {script}")
         result = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
         assert result.returncode == check, f"{script}\nexit {result.returncode}:\n{result.stdout[-200000:]}"
@@ -59,6 +67,12 @@ class Root:
 
     def install(self, *packages):
         self.run(f"apt-get update -q; DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends {' '.join(packages)}")
+
+    def install_wheel(self, as_user: bool) -> None:
+        """Follows the README in a new virtual environment, ~/env."""
+        self.install("python3-venv")
+        script = f"python3 -m venv env; . env/bin/activate; export PIP_CERT=/run/pip.pem\n{setup('wheel')}"
+        self.run(script, WITH_FILES, as_user=as_user)
 
     def check_first_session(self, test, setup, *options, as_user=False):
         """Starts a node, and compares the README's session with what it prints. The setup puts `remora` into PATH."""

@@ -6,17 +6,9 @@ import subprocess
 import unittest
 
 import roots
-import guides
 import http_servers
 import remora
-from roots import FILES, WITH_FILES
-
-
-def setup(kind):
-    """The README's commands for the archive or the wheel, in a home directory that has the downloaded files."""
-    commands = [command for command in guides.commands("../README.md", "Install") if command.startswith({"archive": "tar ", "wheel": "pip "}[kind])]
-    assert commands, kind
-    return "\n".join(["cp /files/*.tar.gz /files/*.whl .", *commands])
+from roots import FILES, WITH_FILES, setup
 
 
 @roots.needs_root
@@ -135,8 +127,7 @@ class Archive(unittest.TestCase):
 class Wheel(unittest.TestCase):
     def run_first_session(self, release, as_user):
         with roots.fresh(release) as root:
-            root.install("python3-venv")
-            root.run(f"python3 -m venv env; . env/bin/activate; export PIP_CERT=/run/pip.pem\n{setup('wheel')}", WITH_FILES, as_user=as_user)
+            root.install_wheel(as_user)
             root.check_first_session(self, ". env/bin/activate; python -c 'import remora'", as_user=as_user)
             left = root.run("env/bin/pip uninstall -q -y remora; find env -type f -ipath '*remora*'", as_user=as_user)
             self.assertNotIn("env/", left)

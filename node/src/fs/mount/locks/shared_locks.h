@@ -10,6 +10,7 @@
  *   shared_locks_parts.c     locks on parts of a file
  *   shared_locks_wal.c       SQLite's WAL mode, which only one mount may use at a time
  *   shared_locks_holder.c    which views are holders
+ *   shared_locks_unmount.c   the wait for releases before an unmount
  *   shared_locks_recovery.c  the orders after a loss, after a restart, and for a probe
  *
  * Loop only, unless a comment says otherwise. */
@@ -28,6 +29,14 @@ enum mount_lock_action {
     MOUNT_LOCK_RELEASED, /* The table has lost the locks of a handle. The caller counts it in locks.releases. */
 };
 
+/* An unmount that waits for releases. */
+struct mount_shared_unmount {
+    struct node_timer *timer; /* NULL: none waits */
+    uint64_t deadline_ms;
+    bool is_for_stop; /* The node was stopping when the unmount began. */
+    void (*proceed)(struct node_mount *mount);
+};
+
 /* The holder of a view. An *orphan* recovers a view whose mount has ended with locks, so that the view can commit again. */
 struct mount_shared_locks {
     struct gossip_lock_call recovery;
@@ -42,6 +51,7 @@ struct mount_shared_locks {
     bool is_lost;  /* from the loss of an exclusive lock until its recovery has ended */
     bool was_lost; /* at any time since the node started */
     struct mount_shared_waiter waiter;
+    struct mount_shared_unmount unmount;
     struct node_job job;
     char aside[64];            /* the directory for the changes of the last loss */
     size_t aside_n;            /* its files */
@@ -118,6 +128,11 @@ void mount_shared_locks_holder_open(struct node_mount *mount);
 void mount_shared_locks_holder_close(struct node_mount *mount);
 /* Every second after the kept mounts have been resumed, and when the node stops: begins and ends the orphans. */
 void mount_shared_locks_holder_tick(struct node_mounts *mounts);
+
+/* shared_locks_unmount.c */
+/* Waits for a limited time until the locks of closed files are released, and then calls `proceed`, unless the
+ * node has stopped. It uses mount->job. False: there is nothing to wait for, or no memory. */
+bool mount_shared_locks_unmount_wait(struct node_mount *mount, void (*proceed)(struct node_mount *mount));
 
 /* shared_locks_recovery.c */
 void mount_shared_locks_recovery_serve(struct gossip_lock_call *call, enum gossip_lock_order order);

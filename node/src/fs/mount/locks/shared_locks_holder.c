@@ -79,6 +79,7 @@ void mount_shared_locks_holder_close(struct node_mount *mount)
 {
     if (mount->shared_locks == NULL)
         return;
+    node_loop_timer_destroy(&mount->shared_locks->unmount.timer);
     mount_shared_locks_abandon(mount);
     close_holder(mount->shared_locks);
     mount->shared_locks = NULL;

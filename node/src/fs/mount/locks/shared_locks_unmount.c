@@ -1,0 +1,78 @@
+/* The kernel releases a flock after its close has returned, and a killed program waits for no commit. So an
+ * unmount can overtake the commit that ends a lock. The mount would then end with that lock, and the files
+ * that were written under it would be set aside. An unmount therefore waits for such releases. */
+#include "fs/mount/locks/shared_locks.h"
+
+#include "fs/mount/kernel/session.h"
+#include "replica/number.h"
+
+#include <assert.h>
+
+#define POLL_MS 5
+/* A release lasts much longer without a quorum, and busy programs may begin one after the other. */
+#define WAIT_MS_MAX 10000
+
+static bool is_releasing(struct node_mount *mount)
+{
+    pthread_mutex_lock(&mount->locks.mutex);
+    const bool has_releases = mount->locks.releases > 0;
+    pthread_mutex_unlock(&mount->locks.mutex);
+    return has_releases;
+}
+
+static void poll_releases(void *context)
+{
+    struct node_mount *mount = context;
+    struct mount_shared_unmount *unmount = &mount->shared_locks->unmount;
+    const uint64_t now_ms = node_now_ms();
+
+    /* A stopping node waits only for the unmounts that it has begun itself. */
+    const bool is_urgent = mount->mounts->leaving && !unmount->is_for_stop;
+    if (is_releasing(mount) && now_ms < unmount->deadline_ms && !is_urgent) {
+        node_loop_timer_set(unmount->timer, now_ms + POLL_MS);
+        return;
+    }
+
+    node_loop_timer_destroy(&unmount->timer);
+    unmount->proceed(mount);
+}
+
+static void drain_kernel_queue(struct node_job *job)
+{
+    struct node_mount *mount = mounts_of_job(job);
+
+    if (!mount_session_enter(mount))
+        return;
+    mount_barrier_drain(mount);
+    mount_session_leave(mount);
+}
+
+static void on_queue_drained(struct node_job *job)
+{
+    struct node_mount *mount = mounts_of_job(job);
+
+    if (!mount->mounts->is_stopped)
+        poll_releases(mount);
+}
+
+bool mount_shared_locks_unmount_wait(struct node_mount *mount, void (*proceed)(struct node_mount *mount))
+{
+    assert(mount->state == MOUNT_LEAVING);
+
+    /* A release is counted before its lock leaves the table. */
+    if (mount->shared_locks == NULL || (mount->locks.n == 0 && !is_releasing(mount)))
+        return false;
+
+    struct mount_shared_unmount *unmount = &mount->shared_locks->unmount;
+    uint64_t wait_ms = WAIT_MS_MAX;
+    if (mount->timeout_ms != 0)
+        wait_ms = replica_min(wait_ms, mount->timeout_ms);
+    *unmount = (struct mount_shared_unmount){
+        .deadline_ms = node_now_ms() + wait_ms, .is_for_stop = mount->mounts->leaving, .proceed = proceed};
+    if (node_loop_timer_new(node_get_loop(mount->node), poll_releases, mount, &unmount->timer) != 0)
+        return false;
+
+    mount->job = (struct node_job){.run = drain_kernel_queue, .done = on_queue_drained};
+    node_workers_submit(node_get_app_workers(mount->node), &mount->job);
+    return true;
+}

@@ -256,6 +256,17 @@ static int set_aside_abandoned(struct replica_view *view, struct replica_view_wr
     return rv;
 }
 
+int replica_view_unfinished_interrupt(struct replica_view *view, const struct replica_path_set *files,
+                                      struct replica_kv_batch *log, uint64_t *ret_removals_n)
+{
+    for (size_t i = 0; i < files->n; i++) {
+        const int rv = replica_view_unfinished_mark(view, replica_path_set_at(files, i), true, log);
+        if (rv != 0)
+            return rv;
+    }
+    return view_withhold_undo_removals(view, log, ret_removals_n);
+}
+
 const struct replica_view_unfinished_report *replica_view_unfinished_report(const struct replica_view *view)
 {
     return &view->unfinished;

@@ -17,5 +17,7 @@ int view_unfinished_is_below(struct replica_view *view, struct replica_path dire
 /* Freezes all dirty records but those that the writers withhold. Errors: also NOTFOUND. */
 int view_withhold_freeze(struct replica_view *view, const struct replica_view_writers *writers,
                          const struct replica_id *commit, uint64_t time_ms, struct replica_kv_batch *log);
+/* Forgets the removals that a commit would withhold during a save, and counts them. */
+int view_withhold_undo_removals(struct replica_view *view, struct replica_kv_batch *log, uint64_t *ret_n);
 
 #endif

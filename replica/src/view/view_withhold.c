@@ -6,14 +6,17 @@
 #include "view/view_unfinished.h"
 
 #include "replica/error.h"
+#include "replica/journal.h"
 #include "replica/mutant.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 struct pass {
     struct replica_view *view;
     const struct replica_view_writers *writers;
     bool withholds_removals;
+    bool undoes_removals;         /* instead of moving them */
     struct replica_kv_batch *log; /* NULL: the pass only counts. */
     uint64_t files_n, removals_n;
     bool is_blocked; /* An unfinished file cannot be separated from the other changes, so all must wait. */
@@ -129,11 +132,12 @@ static int withhold_file(struct pass *pass, struct replica_path path)
 
 /* Removals */
 
-/* The old name of a renamed file is no such removal, because a rename must appear at once. */
+/* The old name of a renamed file is no such removal, because a rename must appear at once. Neither is a
+ * journal, which SQLite would apply to the newer database. */
 static bool is_removal(const struct view_change *change)
 {
     return change->newest.wait == VIEW_WAIT_REMOVAL && view_select_is_movable(change) &&
-           !replica_stamp_is_zero(&change->base);
+           !replica_stamp_is_zero(&change->base) && replica_journal_database_size(change->name.path) == 0;
 }
 
 /* A name that outlived its directory would bring that back. So each directory above must stay, or wait as well. */
@@ -176,7 +180,9 @@ static int withhold_if_removal(struct pass *pass, const struct replica_scan *sca
 
     if (rv == 0 && waits) {
         pass->removals_n++;
-        if (pass->log != NULL)
+        if (pass->undoes_removals)
+            rv = view_record_forget_dirty(pass->view, &name, pass->log);
+        else if (pass->log != NULL)
             rv = view_select_leave_out(&change);
     }
 
@@ -194,6 +200,26 @@ static int withhold_removals(struct pass *pass, uint64_t high)
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= high)
         scan.rv = withhold_if_removal(pass, &scan);
     return replica_scan_end(&scan);
+}
+
+int view_withhold_undo_removals(struct replica_view *view, struct replica_kv_batch *log, uint64_t *ret_n)
+{
+    struct pass pass = {.view = view, .undoes_removals = true, .log = log};
+    assert(log != NULL);
+
+    const int rv = withhold_removals(&pass, view->generation);
+    if (pass.removals_n > 0) {
+        if (view->move != NULL)
+            view->move->stale = true;
+        free(view->scan);
+        view->scan = NULL;
+        view->undone++;
+        view_lookup_forget_all(view);
+    }
+
+    if (rv == 0)
+        *ret_n = pass.removals_n;
+    return rv;
 }
 
 /* The wait also ends if the clock has been set back. */

@@ -95,6 +95,14 @@ static bool decide_file(struct node_mount *mount, struct mount_inode *inode, enu
     return is_withheld;
 }
 
+/* A mount outlives a final commit if the next node takes it over, or if only one of its programs leaves. */
+static bool will_commit_again(const struct node_mount *mount)
+{
+    if (mount->state != MOUNT_LIVE)
+        return false;
+    return mount->mounts->leaving ? mount->mounts->keeps : mount->options.temporary;
+}
+
 /* Errors: LIMIT, NOMEM. */
 static int add_writers(struct node_mount *mount, enum replica_commit_cause cause,
                        struct replica_view_writers *writers)
@@ -109,8 +117,7 @@ static int add_writers(struct node_mount *mount, enum replica_commit_cause cause
         return 0;
     writers->are_alive = true;
 
-    /* One program leaves a temporary mount. The others may be saving, and the unmount will commit again. */
-    if (mount->options.temporary && mount->state == MOUNT_LIVE && !mount->mounts->leaving)
+    if (will_commit_again(mount))
         cause = REPLICA_COMMIT_TIMER;
 
     mount_saves_tick(mount, node_now_ms());
@@ -199,14 +206,13 @@ static void log_unfinished(const struct node_mounts *mounts, const struct replic
     const struct gossip_volume *volume =
         gossip_control_volume(gossip_peer_control(node_get_peer(mounts->node)), &options->volume);
 
-    node_log(
-        NODE_LOG_WARNING, "leftovers_set_aside",
-        "volume=%s view=\"%s\" files=%zu directory=\"%.*s%s%s\" text=\"a program was rewriting %s%s when its "
-        "mount ended; the last committed version stays, and the unfinished data is kept in that directory: "
-        "delete it unless you need that data\"",
-        volume == NULL ? "-" : volume->name, options->label, report->files_n, (int)options->sub.size,
-        options->sub.text, options->sub.size > 0 ? "/" : "", report->directory.text, report->first,
-        report->files_n > 1 ? " and other files" : "");
+    node_log(NODE_LOG_WARNING, "leftovers_set_aside",
+             "volume=%s view=\"%s\" files=%zu directory=\"%.*s%s%s\" text=\"a program was creating or "
+             "rewriting %s%s when its mount ended; any committed version stays, and the unfinished data is "
+             "kept in that directory: delete it unless you need that data\"",
+             volume == NULL ? "-" : volume->name, options->label, report->files_n, (int)options->sub.size,
+             options->sub.text, options->sub.size > 0 ? "/" : "", report->directory.text, report->first,
+             report->files_n > 1 ? " and other files" : "");
 }
 
 void mount_defer_report(struct node_mounts *mounts)

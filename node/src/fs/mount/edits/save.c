@@ -133,3 +133,10 @@ bool mount_save_delays_removals(const struct mount_save *save, uint64_t now_ms)
     return save->kind == MOUNT_SAVE_NEW && save->end > 0 &&
            now_ms < save->began_ms + REPLICA_VIEW_REMOVALS_WAIT_MS;
 }
+
+/* Text may be a log that is still too young to be recognized. */
+bool mount_save_is_incomplete(const struct mount_save *save, uint64_t now_ms)
+{
+    const bool is_text = save->end > 0 && !save->is_binary;
+    return save->kind == MOUNT_SAVE_NEW && !is_text && mount_save_delays_removals(save, now_ms);
+}

@@ -62,5 +62,7 @@ bool mount_save_is_withheld(const struct mount_save *save, uint64_t now_ms);
 bool mount_save_is_busy(const struct mount_save *save, uint64_t now_ms);
 /* Whether the file may be the successor of files that have been removed. */
 bool mount_save_delays_removals(const struct mount_save *save, uint64_t now_ms);
+/* Whether the file is new, and would probably be useless if it got no further writes. */
+bool mount_save_is_incomplete(const struct mount_save *save, uint64_t now_ms);
 
 #endif

@@ -6,6 +6,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
+#include "replica/journal.h"
 #include "replica/view_unfinished.h"
 
 #include <assert.h>
@@ -133,20 +134,7 @@ static void finish_save(struct node_mount *mount, struct mount_inode *inode, fus
 
 /* Databases */
 
-/* SQLite truncates and recreates its journals, and a database is only consistent with its journal of the same instant. So both
- * count as written in place. Returns the length of the database's path, or 0 if `path` is no such journal. */
-static size_t find_database(struct replica_path path)
-{
-    static const char *const SUFFIXES[] = {"-journal", "-wal", "-shm"};
-
-    for (size_t i = 0; i < sizeof SUFFIXES / sizeof SUFFIXES[0]; i++) {
-        const size_t n = strlen(SUFFIXES[i]);
-        if (path.size > n && memcmp(path.text + path.size - n, SUFFIXES[i], n) == 0)
-            return path.size - n;
-    }
-    return 0;
-}
-
+/* SQLite truncates and recreates its journals, but they and their database count as written in place. */
 static void finish_database(struct node_mount *mount, struct replica_path path)
 {
     struct mount_inode *database = mount_inodes_find(&mount->inodes, path);
@@ -166,7 +154,7 @@ bool mount_saves_note_truncation(struct node_mount *mount, struct mount_inode *i
     struct node_file_times times;
 
     if (inode->file == NULL || mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0 ||
-        find_database(path) > 0)
+        replica_journal_database_size(path) > 0)
         return false;
 
     /* Without a writer, the truncation is all that happens. A log stays a log when logrotate empties it. */
@@ -257,7 +245,7 @@ int mount_saves_mark_created(struct node_mount *mount, struct replica_view *view
 
     const bool replaces = state == REPLICA_VIEW_FILE_CHANGED ||
                           (state == REPLICA_VIEW_FILE_NEW && is_vacancy(&mount->saves, path));
-    *ret_is_rewrite = replaces && find_database(path) == 0;
+    *ret_is_rewrite = replaces && replica_journal_database_size(path) == 0;
     return *ret_is_rewrite ? replica_view_unfinished_mark(view, path, true, log) : 0;
 }
 
@@ -269,7 +257,7 @@ void mount_saves_note_creation(struct node_mount *mount, struct mount_inode *ino
     if (mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
         return;
 
-    const size_t database_size = find_database(path);
+    const size_t database_size = replica_journal_database_size(path);
     if (database_size > 0)
         finish_database(mount, (struct replica_path){path.text, database_size});
     else
@@ -308,7 +296,7 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     if (state == REPLICA_VIEW_FILE_UNFINISHED)
         mount_save_begin(&inode->save, MOUNT_SAVE_REWRITE, 0, now_ms);
-    else if (state == REPLICA_VIEW_FILE_NEW && find_database(path) == 0)
+    else if (state == REPLICA_VIEW_FILE_NEW && replica_journal_database_size(path) == 0)
         mount_save_begin(&inode->save, MOUNT_SAVE_NEW, 0, now_ms);
     inode->save.end = times.size;
     mount_save_write(&inode->save, "", 0, times.size, now_ms);

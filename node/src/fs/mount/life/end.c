@@ -10,6 +10,7 @@
  * A view that no mount shows and that holds nothing is closed (mounts.c). */
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/kernel/session.h"
+#include "fs/mount/life/cutoff.h"
 #include "fs/mount/life/leftover.h"
 #include "fs/mount/life/life.h"
 #include "fs/mount/locks/shared_locks.h"
@@ -101,6 +102,32 @@ static bool awaits_rewrite(struct node_mount *mount)
     return mount->options.shared && node_mounts_find_rewrite(mount->mounts, &mount->origin.view, path) > 0;
 }
 
+static void on_left(void *context, int code, const char *message);
+
+static void on_cut_off(struct node_mounts *mounts)
+{
+    if (!mounts->is_stopped)
+        on_left(mounts, 0, "");
+}
+
+/* Whether the node's last commits are waiting for its mounts to end. */
+static bool is_unmounting_all(const struct node_mounts *mounts)
+{
+    return mounts->leaving && !mounts->keeps && mounts->to_leave > 0;
+}
+
+static void cut_off(struct node_mount *mount)
+{
+    assert(mount->mounts->to_leave > 0);
+
+    mount->mounts->to_leave++;
+    const bool was_saving = mount_cutoff_end_session(mount, on_cut_off);
+
+    /* In a shared view, only the commit of leftovers sets a file aside. */
+    if (awaits_rewrite(mount) || (was_saving && mount->options.shared))
+        mount_leftover_mark(mount);
+}
+
 /* By now the kernel has sent all that was written. At the end of the node its last commits do this. */
 static void commit_last(struct node_mount *mount)
 {
@@ -170,7 +197,9 @@ static void detached(struct node_job *job)
         mount_follow_stop(mount);
         node_log(NODE_LOG_INFO, "unmounted", "path=\"%s\"", mount->path);
         /* Before the answer: whoever then takes the mount away has to find it dead. */
-        if (mount->options.fd >= 0)
+        if (mount->options.fd >= 0 && is_unmounting_all(mount->mounts))
+            cut_off(mount);
+        else if (mount->options.fd >= 0)
             mount_session_end(mount);
         commit_last(mount);
     }
@@ -233,14 +262,9 @@ void node_mounts_remove(struct node_mounts *mounts, const char *path, const stru
 /* Programs with open files could go on writing into a detached mount, behind the node's last commit. */
 static void cut_off_detached(struct node_mounts *mounts)
 {
-    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
-        if (mount->state != MOUNT_DETACHED)
-            continue;
-
-        mount_session_end(mount);
-        if (awaits_rewrite(mount)) /* Only the commit of leftovers sets the file aside. */
-            mount_leftover_mark(mount);
-    }
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
+        if (mount->state == MOUNT_DETACHED)
+            cut_off(mount);
 }
 
 static void on_left(void *context, int code, const char *message)
@@ -249,10 +273,11 @@ static void on_left(void *context, int code, const char *message)
     if (code != 0)
         node_log(NODE_LOG_WARNING, "unmount", "text=\"%s\"", message);
     assert(mounts->to_leave > 0);
-    if (--mounts->to_leave > 0)
-        return;
-    cut_off_detached(mounts);
-    mounts->left(mounts->left_context);
+
+    if (mounts->to_leave == 1)
+        cut_off_detached(mounts);
+    if (--mounts->to_leave == 0)
+        mounts->left(mounts->left_context);
 }
 
 /* A file that was closed before the signal must not count as being written, which would skip the last commit (defer.c). */

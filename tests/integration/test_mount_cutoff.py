@@ -1,0 +1,138 @@
+"""A node that stops while a program saves a numbered checkpoint leaves the last complete one in place."""
+# Labels: gate
+import os
+import pathlib
+import subprocess
+import sys
+import time
+import unittest
+
+from mounting import FUSE, mounted
+from remora import Cluster, wait_for
+
+GOOD, HALF = b"\0good", b"\0half"
+PAUSE_S = 5  # after which a shared mount commits a new file, whatever its node's timer
+
+# It removes the old checkpoints during the next save, and stalls until its input ends.
+ROTATION = r"""
+import pathlib, shutil, sys
+top = pathlib.Path(sys.argv[1])
+(top / "closed").write_bytes(b"\0good")
+log, save = (open(top / name, "wb", buffering=0) for name in ("log", "ck-3"))
+log.write(b"step 3\n")
+save.write(b"\0half")
+shutil.rmtree(top / "ck-1")
+(top / "ck-2").unlink()
+print("saving", flush=True)
+sys.stdin.read()
+"""
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse and root")
+class Cutoff(unittest.TestCase):
+    """A cache has the mount, and the voter is the other node."""
+
+    def start(self, *options: str, timer_s: int = 3600) -> None:
+        cluster = self.enterContext(Cluster(1))
+        self.voter = cluster[1]
+        self.node = cluster.add("cache", "--background-commit", str(timer_s), *options).start()
+        self.node.wait_cluster()
+
+        self.node.cli("volume", "create", "v")
+        for path in "/ck-1/shard", "/ck-2":
+            self.node.cli("put", "v", "-", path, input=GOOD)
+
+    def begin_save(self, top: str, *runner: str) -> None:
+        command = [*runner, sys.executable, "-c", ROTATION, top]
+        job = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.assertEqual(job.stdout.readline(), b"saving\n")
+
+    def mount_and_begin_save(self, *options: str) -> None:
+        self.begin_save(self.enterContext(mounted(self.node, "v", *options)))
+
+    def names(self) -> list[str]:
+        return self.voter.cli("ls", "v").stdout.decode().split()
+
+    def published(self, *paths: str) -> bytes:
+        return self.voter.cli("cat", "v", *paths, check=None).stdout
+
+    def assert_old_checkpoints_stay(self) -> None:
+        self.assertEqual(self.published("ck-1/shard", "ck-2"), 2 * GOOD)
+
+    def assert_save_is_set_aside(self) -> None:
+        self.assertNotIn("ck-3", self.names())
+        (aside,) = (name for name in self.names() if name.startswith("lost+found"))
+        self.assertEqual(self.published(f"{aside}/ck-3"), HALF)
+        self.assertEqual(self.published("closed", "log"), GOOD + b"step 3\n")
+
+    def test_the_save_is_set_aside_and_its_removals_are_undone(self) -> None:
+        self.start()
+        self.mount_and_begin_save()
+
+        self.assertEqual(self.node.stop(), 0)
+        self.assert_save_is_set_aside()
+        self.assert_old_checkpoints_stay()
+        self.assertRegex(self.node.tail(20000), "removals_undone.*paths=3")
+
+    def test_the_same_holds_under_remora_run(self) -> None:
+        self.start()
+        top = f"{self.node.directory}/place"
+        run = self.node.program, "--socket", self.node.socket, "run", "-v", f"v:{top}:commit=auto", "--"
+        self.begin_save(top, *run)
+
+        self.assertEqual(self.node.stop(), 0)
+        self.assert_save_is_set_aside()
+        self.assert_old_checkpoints_stay()
+
+    def test_a_shared_mount_sets_the_save_aside(self) -> None:
+        self.start()
+        began = time.monotonic()
+        self.mount_and_begin_save("--shared")
+
+        self.assertEqual(self.node.stop(), 0)
+        if time.monotonic() - began >= PAUSE_S and "ck-3" in self.names():
+            self.skipTest("the machine stalled, so the paused save was published before the stop")
+        self.assert_save_is_set_aside()
+
+    def test_a_file_that_a_timer_has_published_stays_beside_the_old_checkpoints(self) -> None:
+        self.start(timer_s=1)
+        self.mount_and_begin_save()
+        wait_for("the paused save is not published", lambda: self.published("ck-3") == HALF)
+
+        self.assertEqual(self.node.stop(), 0)
+        self.assertEqual(self.names(), ["ck-1", "ck-2", "ck-3", "closed", "log"])
+
+    def test_the_removals_of_a_kept_mount_go_on_waiting(self) -> None:
+        self.start("--keep-mounts", timer_s=1)
+        self.mount_and_begin_save()
+        wait_for("the paused save is not published", lambda: self.published("ck-3") == HALF)
+
+        self.assertEqual(self.node.stop(), 0)
+        self.addCleanup(self.node.start)  # The job cannot end while its mount waits.
+        self.assert_old_checkpoints_stay()
+
+    def test_the_removal_of_a_journal_does_not_wait_for_a_save(self) -> None:
+        """SQLite would roll the newer database back with that journal."""
+        self.start(timer_s=1)
+        self.node.cli("put", "v", "-", "/db-journal", input=GOOD)
+        top = self.enterContext(mounted(self.node, "v"))
+        self.begin_save(top)
+
+        os.unlink(f"{top}/db-journal")
+        pathlib.Path(top, "db").write_bytes(GOOD)
+        wait_for("the database is not published", lambda: self.published("db") == GOOD)
+        self.assertNotIn("db-journal", self.names())
+
+    def test_a_manual_mount_keeps_its_changes_as_they_are(self) -> None:
+        self.start()
+        self.mount_and_begin_save("--commit", "manual")
+
+        self.assertEqual(self.node.stop(), 0)
+        self.node.start().wait_cluster()
+        top = self.enterContext(mounted(self.node, "v", "--commit", "manual"))
+        self.node.cli("commit", top)
+        self.assertEqual(self.names(), ["ck-3", "closed", "log"])
+
+
+if __name__ == "__main__":
+    unittest.main()

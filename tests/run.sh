@@ -8,9 +8,10 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-ALL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed commits hostile asan-1 asan-2 asan-3 fuzz arm64"
-ALL_PARTS="$ALL_PARTS kernel-1 kernel-2 kernel-3 older profiles headers systems portable ecosystem"
+SHORT_PARTS="quick lint release older headers asan tsan"
 GATE_PARTS="seeds mutants slow differential slow-disk older jobs systems portable kernel"
+FULL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz arm64"
+FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems ecosystem"
 QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
     python3-pyte python3-pytest"
 OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pandas python3-yaml
@@ -73,9 +74,13 @@ run_part() {
     release)
         build release
         build_ahead asan short
-        except=quick
-        [ $full = yes ] || export REMORA_SEEDS_CI=1
-        if [ $full = yes ]; then check release -LE 'integration|feature'; else check release; fi
+        if [ $full = yes ]; then
+            check release -LE 'unit|integration|feature' -E '^sim.mutants$' # Unit tests and mutants have only one size.
+        else
+            except=quick
+            export REMORA_SEEDS_CI=1
+            check release
+        fi
         ;;
     seeds)
         export REMORA_SEEDS_CI=1
@@ -103,8 +108,7 @@ run_part() {
         check release -R '^integration.test_claims_random$'
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
-    timed) check release -j 1 -L timed -E '^integration.test_(commits|hostile)$' ;;
-    commits | hostile) check release -R "^integration.test_$1\$" ;;
+    timed) check release -j 1 -L timed ;;
     asan)
         [ $full = yes ] || target=short
         build asan "${target:-}"
@@ -140,12 +144,12 @@ run_part() {
         use_previous_release
         build_ahead asan short
         files=test_previous
-        [ $gate = no ] || files=$(grep -lw PREVIOUS tests/integration/test_*.py | xargs basename -s .py | paste -sd '|')
+        [ $gate = no ] || files=$(grep -lwE 'needs_previous|PREVIOUS' tests/integration/test_*.py | xargs basename -s .py | paste -sd '|')
         if [ $full = yes ]; then
             REMORA_0_2=${REMORA_0_2:-$(sh tests/older.sh d3faa193)}
             REMORA_0_3=${REMORA_0_3:-$(sh tests/older.sh 17988280)}
             export REMORA_0_2 REMORA_0_3
-            files=$(grep -lwE 'needs_refused|PREVIOUS' tests/integration/test_*.py | xargs basename -s .py | paste -sd '|')
+            files=$(grep -lw needs_refused tests/integration/test_*.py | xargs basename -s .py | paste -sd '|')
         fi
         full=no # The sizes make no difference to compatibility.
         check release -R "^integration.($files)\$"
@@ -209,7 +213,7 @@ omitted='full|gate' # the labels of the tests that this run omits (tests/labels.
 seed=1000
 case ${1:-} in
 status)
-    for part in gate $ALL_PARTS; do
+    for part in gate $FULL_PARTS; do
         printf '%-14s %-7s %s\n' "$part" "$(has_passed "$part" && echo passed || echo due)" "$(cat "$records/$part" 2>/dev/null)"
     done
     exit 0
@@ -225,13 +229,14 @@ full)
     shift
     full=yes
     seed=${started}000
-    parts=${*:-$(for part in $ALL_PARTS; do has_passed "$part" || echo "$part"; done)}
+    parts=${*:-$(for part in $FULL_PARTS; do has_passed "$part" || echo "$part"; done)}
     ;;
 *) parts=${*:-quick} ;;
 esac
 [ $gate$full = nono ] || [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
-known="quick $ALL_PARTS"
+known=$SHORT_PARTS
 [ $gate = no ] || known=$GATE_PARTS
+[ $full = no ] || known=$FULL_PARTS
 for part in $parts; do
     case " $known " in
     *" $part "*) ;;

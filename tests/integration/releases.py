@@ -5,7 +5,7 @@ import subprocess
 import unittest
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
-needs_previous = unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
+needs_previous = unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh gate older")
 
 # The nodes of these releases are refused.
 RELEASE_0_2, RELEASE_0_3 = os.environ.get("REMORA_0_2"), os.environ.get("REMORA_0_3")

@@ -4,6 +4,7 @@ import os
 import pathlib
 import random
 import unittest
+from releases import PREVIOUS, needs_previous
 from typing import Any
 
 import metrics
@@ -11,7 +12,6 @@ import remora
 from bucket_cluster import BucketCluster
 from mounting import FUSE, mounted
 
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 MIB = 1 << 20
 LINK = ("--upload-limit", "25M")  # 200 Mbit/s
 HIGH_BYTES = bytes(byte & 0x81 | 0x3C for byte in range(256))
@@ -164,7 +164,7 @@ class Bases(unittest.TestCase):
             remora.wait_for("the bucket has all steps", lambda: sum(self.cluster.objects("v/data/").values()) >= 3 * 23 * MIB)
             self.doCleanups()
 
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
+    @needs_previous
     def test_the_previous_release_gets_only_what_it_can_decode(self) -> None:
         self.begin()
         self.server = self.add("older", program=PREVIOUS)

@@ -2,7 +2,6 @@
 import contextlib
 import concurrent.futures
 import json
-import os
 import pathlib
 import random
 import unittest
@@ -13,8 +12,8 @@ import metrics
 import remora
 from bucket_cluster import BucketCluster
 from mounting import FUSE, mounted
+from releases import PREVIOUS, needs_previous
 
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 MIB = 1 << 20
 CHUNKS = 4
 SIZE = CHUNKS * MIB
@@ -131,7 +130,7 @@ class Differences(unittest.TestCase):
         remora.wait_for("the bucket has all steps", lambda: sum(self.cluster.objects("policy/data/").values()) >= 4 * 24 * MIB)
         self.assertLess(self.load(server), MIB)
 
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh full older")
+    @needs_previous
     def test_both_releases_fetch_many_shards_together(self) -> None:
         self.begin("--upload-limit", "40M")
         servers = [self.add(f"server{i}", program=PREVIOUS if i % 2 else None) for i in range(4)]

@@ -5,9 +5,9 @@ import subprocess
 import unittest
 
 import remora
+from releases import PREVIOUS, needs_previous
 from remora import wait_for
 
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 KEYS = "read_only", "commit", "shared", "cache_time_ms", "follow", "verify", "preload", "read_timeout_ms", "uid", "gid"
 
 # The flags of each mount, and what its label has before the path.
@@ -73,7 +73,7 @@ class Stored(unittest.TestCase):
         self.restart(node, remora.REMORA)
         self.assertEqual(os.stat(f"{path}/f").st_uid, 9)
 
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
+    @needs_previous
     def test_mounts_are_made_again_or_resumed_across_releases(self) -> None:
         for arguments in [], ["--keep-mounts"]:
             node = self.start(PREVIOUS, *arguments)

@@ -11,9 +11,9 @@ import unittest
 import guides
 import remora
 from purges import MIB, answer, found, put, states, wait_complete
+from releases import PREVIOUS, needs_previous
 
 FUSE = os.environ.get("REMORA_FUSE") == "1"
-PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 SIZES = (100, 5000, remora.scale(3 * MIB, 100 * MIB))  # in the entry, in the delta and a pack, in a file of its own
 
 
@@ -67,7 +67,7 @@ class InCluster(unittest.TestCase):
     def test_one_purge_suffices_while_others_tag_copy_and_clone(self):
         self.race(remora.Cluster(3))
 
-    @unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh older")
+    @needs_previous
     def test_one_purge_suffices_with_a_voter_of_the_previous_release(self):
         cluster = remora.Cluster(3)
         cluster[3].program = PREVIOUS

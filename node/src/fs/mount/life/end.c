@@ -207,6 +207,21 @@ static void detached(struct node_job *job)
         finish(mount);
 }
 
+static void detach(struct node_mount *mount)
+{
+    assert(mount->state == MOUNT_LEAVING);
+
+    /* Somebody else has unmounted it during the wait for releases. */
+    if (mount->has_ended) {
+        mount->code = 0;
+        detached(&mount->job);
+        return;
+    }
+
+    mount->job = (struct node_job){.run = run_detach, .done = detached};
+    node_workers_submit(node_get_app_workers(mount->node), &mount->job);
+}
+
 static void leave(struct node_mount *mount, struct mount_asker asker)
 {
     assert(mounts_is_on_loop(mount));
@@ -214,8 +229,8 @@ static void leave(struct node_mount *mount, struct mount_asker asker)
     mount->state = MOUNT_LEAVING;
     mount_remembered_note_served(mount->mounts);
     mount->asker = asker;
-    mount->job = (struct node_job){.run = run_detach, .done = detached};
-    node_workers_submit(node_get_app_workers(mount->node), &mount->job);
+    if (!mount_shared_locks_unmount_wait(mount, detach))
+        detach(mount);
 }
 
 void mount_end(struct node_mount *mount)

@@ -82,11 +82,11 @@ class DeadWriters(unittest.TestCase):
             self.assertEqual((space["reasons"]["pending"], space["reasons"]["overhead"]), (7 * MIB, 0))
             self.assertEqual([(holder["reason"], holder["node"]) for holder in space["holders"]], [("pending", "writer")])
 
-    @remora.full("five nodes begin thousands of commits")
+    @remora.full("six nodes begin thousands of commits")
     def test_a_full_table_of_proposals_heals_after_a_restart(self):
         with remora.Cluster(3) as cluster:
-            writers = add_writers(cluster, 5)
-            connections = [api for writer in writers for api in begin_commits(writer, [b"x"] * 840)]
+            writers = add_writers(cluster, 6)  # One program gets only a share of a node's 1,024 commits.
+            connections = [api for writer in writers for api in begin_commits(writer, [b"x"] * 700)]
             self.lose(cluster, writers, connections, 4096)
             cluster[1].stop()
             cluster[1].start()

@@ -446,6 +446,37 @@ class Programs(LockingMounts):
             self.assertEqual(connection.execute("PRAGMA integrity_check").fetchall(), [("ok",)])
 
 
+class Unmount(SharedMounts):
+    HOLDER = """if True:
+        import fcntl, sys
+        files = [open(path, "wb", buffering=0) for path in sys.argv[1:]]
+        fcntl.flock(files[0], fcntl.LOCK_EX)
+        for file in files:
+            file.write(b"new")
+        print(flush=True)
+        sys.stdin.read()
+    """
+
+    def test_it_waits_for_the_commit_that_ends_the_lock_of_a_killed_program(self):
+        node, paths = self.cluster[1], [f"{self.a}/f", f"{self.a}/g"]
+        for path in paths:
+            write(path, b"old")
+        holder = self.enterContext(subprocess.Popen([sys.executable, "-c", self.HOLDER, *paths],
+                                                    stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        self.assertEqual(holder.stdout.readline(), b"\n")
+
+        with node.api() as api:
+            with self.without_quorum():
+                holder.kill()
+                holder.wait()
+                unmount = api.send("mount.remove", path=self.a)
+                wait_for("the unmount begins", lambda: not api.call("mount.list")["mounts"])
+            api.wait(unmount)
+
+        self.assertEqual([read(f"{self.b}/f"), read(f"{self.b}/g")], [b"new", b"new"])
+        self.assertEqual(sorted(os.listdir(self.b)), ["f", "g"])
+
+
 class SingleNode(ServiceTest):
     @needs_resend
     def test_locks_and_their_writes_outlast_restarts(self):

@@ -62,21 +62,29 @@ function(require_header_version name minimum header major minor)
   endif()
 endfunction()
 
+# pkg_check_modules() moves -isystem options to the include directories, but CMake 3.25 does not cache that
+# step. The second configuration would then have other flags than the first, and compile the node again.
+function(find_with_pkg_config prefix)
+  pkg_check_modules(${prefix} ${ARGN})
+  set(${prefix}_INCLUDE_DIRS "${${prefix}_INCLUDE_DIRS}" CACHE INTERNAL "")
+  set(${prefix}_CFLAGS_OTHER "${${prefix}_CFLAGS_OTHER}" CACHE INTERNAL "")
+endfunction()
+
 # The minimum versions are those of Debian 11, on which the tests run, except for libfuse and libcurl.
 find_package(PkgConfig REQUIRED)
-pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto>=1.1.1)
-pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium>=1.0.18)
-pkg_check_modules(ZMQ REQUIRED IMPORTED_TARGET libzmq>=4.3)
-pkg_check_modules(CZMQ REQUIRED IMPORTED_TARGET libczmq>=4.2)
-pkg_check_modules(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.72)
-pkg_check_modules(CURL REQUIRED libcurl>=7.68) # only its headers: node/src/platform/http/libcurl.h
-pkg_check_modules(EXPAT REQUIRED IMPORTED_TARGET expat>=2.2)
-pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13)
-pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(ZSTD REQUIRED IMPORTED_TARGET libzstd>=1.4)
-pkg_check_modules(CMOCKA IMPORTED_TARGET cmocka>=1.1.5) # optional: the tests
-pkg_check_modules(FUSE IMPORTED_TARGET fuse3>=3.14) # optional: mounts
-pkg_check_modules(GRPC IMPORTED_TARGET libnghttp2>=1.43 libprotobuf-c>=1.3.3) # optional, with protoc-c: the CSI driver
+find_with_pkg_config(CRYPTO REQUIRED IMPORTED_TARGET libcrypto>=1.1.1)
+find_with_pkg_config(SODIUM REQUIRED IMPORTED_TARGET libsodium>=1.0.18)
+find_with_pkg_config(ZMQ REQUIRED IMPORTED_TARGET libzmq>=4.3)
+find_with_pkg_config(CZMQ REQUIRED IMPORTED_TARGET libczmq>=4.2)
+find_with_pkg_config(MICROHTTPD REQUIRED IMPORTED_TARGET libmicrohttpd>=0.9.72)
+find_with_pkg_config(CURL REQUIRED libcurl>=7.68) # only its headers: node/src/platform/http/libcurl.h
+find_with_pkg_config(EXPAT REQUIRED IMPORTED_TARGET expat>=2.2)
+find_with_pkg_config(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13)
+find_with_pkg_config(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
+find_with_pkg_config(ZSTD REQUIRED IMPORTED_TARGET libzstd>=1.4)
+find_with_pkg_config(CMOCKA IMPORTED_TARGET cmocka>=1.1.5) # optional: the tests
+find_with_pkg_config(FUSE IMPORTED_TARGET fuse3>=3.14) # optional: mounts
+find_with_pkg_config(GRPC IMPORTED_TARGET libnghttp2>=1.43 libprotobuf-c>=1.3.3) # optional, with protoc-c: the CSI driver
 find_program(PROTOC_C protoc-c)
 find_path(LIBC_INCLUDE_DIR features.h REQUIRED)
 find_path(XXHASH_INCLUDE_DIR xxhash.h HINTS ${XXHASH_INCLUDE_DIRS} REQUIRED)

@@ -19,6 +19,12 @@ builds() {
 }
 builds ""
 grep -q '^CMAKE_BUILD_TYPE:.*=Release$' "$work/CMakeCache.txt" || { echo "without a build type it is no Release" && exit 1; }
-for type in Release RelWithDebInfo MinSizeRel; do
+
+cp "$work/compile_commands.json" "$work/first.json"
+builds Release
+cmp "$work/first.json" "$work/compile_commands.json" ||
+    { echo "the second configuration changes the compiler's flags" && exit 1; }
+
+for type in RelWithDebInfo MinSizeRel; do
     builds $type
 done

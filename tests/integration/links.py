@@ -4,15 +4,14 @@ import ctypes
 import errno
 import os
 import socket
-import struct
 import threading
 import unittest
 
 import remora
 
 SYS_PIDFD_GETFD = 438  # on every architecture
-SO_ATTACH_FILTER = 26
-BPF_DROP = struct.pack("HBBI", 6, 0, 0, 0)  # one instruction: accept 0 bytes of the packet
+IP_MINTTL = 21
+TTL_MAX = 255  # Packets are sent with less, so a socket that demands it drops them all.
 
 
 def sends_through_doors(node):
@@ -44,14 +43,13 @@ def tcp_sockets(node, stack):
 
 def block_bulk_port(node):
     """Drops all packets to the node's bulk port from now on, as a new firewall rule would, but without privileges."""
-    program = ctypes.create_string_buffer(BPF_DROP)
     with contextlib.ExitStack() as stack:
         sockets = list(tcp_sockets(node, stack))
         listening = {s.getsockname()[1] for s in sockets if s.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN)}
         (port,) = listening - {node.port, node.port + 1}
         for s in sockets:
             if s.getsockname()[1] == port:
-                s.setsockopt(socket.SOL_SOCKET, SO_ATTACH_FILTER, struct.pack("HP", 1, ctypes.addressof(program)))
+                s.setsockopt(socket.IPPROTO_IP, IP_MINTTL, TTL_MAX)
 
 
 class Door:

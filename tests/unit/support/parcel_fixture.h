@@ -6,7 +6,9 @@
 
 #include "replica/error.h"
 
+#include <netinet/in.h>
 #include <stdatomic.h>
+#include <sys/socket.h>
 
 /* Lent parcels and their ends. */
 struct parcels {
@@ -63,6 +65,15 @@ static inline void wait_ended(const struct parcels *all, unsigned n)
     while (atomic_load(&all->sent) + atomic_load(&all->back) < n && node_now_ms() < deadline)
         usleep(500);
     assert_true(atomic_load(&all->sent) + atomic_load(&all->back) >= n);
+}
+
+/* Acts like a firewall in front of a TCP socket, because no packet is sent with this TTL. A socket filter
+ * would need root on some kernels. */
+static inline void drop_incoming_packets(int fd)
+{
+    const int ttl_min = 255;
+
+    assert_int_equal(setsockopt(fd, IPPROTO_IP, IP_MINTTL, &ttl_min, sizeof ttl_min), 0);
 }
 
 #endif

@@ -8,7 +8,6 @@
 #include "trials.h"
 
 #include <arpa/inet.h>
-#include <linux/filter.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
@@ -251,8 +250,6 @@ static int stream_fd(struct end *end)
 /* A firewall begins to drop packets. The kernel still accepts small pieces, so only TCP's timeout can tell. */
 static void pieces_lost_on_a_blocked_connection_are_reported(void **state)
 {
-    struct sock_filter nothing = {.code = BPF_RET | BPF_K, .k = 0};
-    const struct sock_fprog drop = {.len = 1, .filter = &nothing};
     const uint64_t deadline = node_now_ms() + DEADLINE_MS;
     struct parcels all = {0};
     struct end a, b;
@@ -275,7 +272,7 @@ static void pieces_lost_on_a_blocked_connection_are_reported(void **state)
     assert_int_equal(timeout_ms, 10000);
     timeout_ms = 1000; /* Shortens the test. */
     assert_int_equal(setsockopt(stream_fd(&a), IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, size), 0);
-    assert_int_equal(setsockopt(stream_fd(&b), SOL_SOCKET, SO_ATTACH_FILTER, &drop, sizeof drop), 0);
+    drop_incoming_packets(stream_fd(&b));
     post_surely(&a, &b, &all, 2, 1000);
     wait_received(&a, CONTROL, 1);
     assert_from(&a, &b.self.hello.store);

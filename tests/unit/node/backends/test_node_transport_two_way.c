@@ -8,7 +8,6 @@
 #include "backends/transport/link.h"
 
 #include <arpa/inet.h>
-#include <linux/filter.h>
 
 #define MIB     ((size_t)1 << 20)
 #define NOWHERE "tcp://127.0.0.1:9"
@@ -376,8 +375,6 @@ static int route_fd(struct end *end, enum node_channel which, const struct end *
 /* As when the NAT gets another address: only the control connection shows that the path has gone. */
 static void data_connections_are_replaced_with_their_control_connection(void **state)
 {
-    struct sock_filter nothing = {.code = BPF_RET | BPF_K, .k = 0};
-    const struct sock_fprog drop = {.len = 1, .filter = &nothing};
     struct end public, hidden;
     (void)state;
     start_full(&public, false);
@@ -387,7 +384,7 @@ static void data_connections_are_replaced_with_their_control_connection(void **s
     usleep(2000); /* The clock counts milliseconds. */
 
     const int data_fd = route_fd(&public, DATA, &hidden);
-    assert_int_equal(setsockopt(data_fd, SOL_SOCKET, SO_ATTACH_FILTER, &drop, sizeof drop), 0);
+    drop_incoming_packets(data_fd);
     assert_int_equal(shutdown(route_fd(&public, CONTROL, &hidden), SHUT_RDWR), 0);
     wait_logged(&public, "accepted", 2);
 

@@ -8,12 +8,16 @@
 #include "sim/partial.h"
 #include "sim/purge.h"
 #include "volume/quorum/partial/quorum_partial.h"
+#include "volume/replication/bundle.h"
+
+#include <stdio.h>
 
 #define LAGGARD   2
 #define READER    3
 #define SECRET    "no other file has these bytes"
 #define SETTLE_MS 20000
 #define EXPIRY_MS 60000
+#define SLOW_STEP_MS 800
 
 enum { PASS, DROP, HOLD };
 
@@ -23,6 +27,8 @@ struct scene {
     struct replica_id view;
     bool forgets_soon;
     int map, slices, snapshots; /* what happens to these on their way to the reader */
+    struct replica_id slow_voter; /* It takes SLOW_STEP_MS for each part of a large delta. */
+    uint64_t partial_steps;
 };
 
 static void configure(void *context, size_t node, struct gossip_peer_options *options)
@@ -45,6 +51,20 @@ static int filter(void *context, size_t from, size_t to, enum gossip_module modu
     return to == READER && module == GOSSIP_MODULE_QUORUM && type == QUORUM_SLICE ? scene->slices : PASS;
 }
 
+static void slow_down(void *context, size_t node)
+{
+    struct scene *scene = context;
+    const struct gossip_peer *peer = world_peer(scene->world, node);
+
+    if (peer == NULL || !replica_id_equal(&peer->table.self, &scene->slow_voter))
+        return;
+
+    const struct attached_volume *attached = attached_volume_find(&peer->table, &scene->three.volume);
+    if (attached->partial_steps != scene->partial_steps)
+        world_node_pause(scene->world, node, SLOW_STEP_MS);
+    scene->partial_steps = attached->partial_steps;
+}
+
 static void begin(struct scene *scene)
 {
     static const char *const PATHS[] = {"a", "d/a", "d/b", "d/c", "e/a", "z"};
@@ -54,6 +74,7 @@ static void begin(struct scene *scene)
     options.commit_timeout_ms = 30000;
     options.nodes = READER + 1;
     options.configure = configure;
+    options.after_step = slow_down;
     options.context = scene;
     scene->world = three->world = test_world(&options);
     assert_true(world_cluster_begin(scene->world, 30000));
@@ -315,6 +336,33 @@ static void a_moved_tag_comes_as_a_patch(void **state)
     end_scene(&scene);
 }
 
+/* The reader skips the tag's tree in the delta, so it asks long before the voter has applied the move. */
+static void a_patch_waits_for_a_voter_that_is_applying_the_move(void **state)
+{
+    struct scene scene = {0};
+    (void)state;
+    begin(&scene);
+    open_on_layer(&scene, "t");
+    assert_int_equal(await_path(&scene, NULL), 0);
+
+    for (size_t i = 0; i < 5000; i++) {
+        char path[32];
+        snprintf(path, sizeof path, "many/%zu", i);
+        test_put_text(scene.world, 0, &scene.three.views[0], path, "");
+    }
+    test_publish(&scene.three, 0, "a", "second");
+    world_run_for(scene.world, SETTLE_MS);
+
+    const uint64_t began_ms = world_now(scene.world);
+    scene.slow_voter = bundle_fetch_choose_voter(world_peer(scene.world, READER)->quorum.replication,
+                                                 &scene.three.volume, &scene.slow_voter);
+    const size_t mover = replica_id_equal(&world_peer(scene.world, 0)->table.self, &scene.slow_voter) ? 1 : 0;
+    assert_int_equal(test_tag_change(&scene.three, mover, REPLICA_TAG_MOVE), 0);
+    follow_tag(&scene, 100 /* far fewer than one for each file */);
+    assert_true(world_now(scene.world) - began_ms > 12000 /* the limit for a bundle without progress */);
+    test_three_end(&scene.three);
+}
+
 /* The first release is the tree of the base itself. */
 static void a_release_comes_as_a_patch(void **state)
 {
@@ -398,6 +446,7 @@ int main(void)
         cmocka_unit_test(the_reader_of_a_tag_notices_a_purge),
         cmocka_unit_test(a_late_slice_does_not_undo_a_purge),
         cmocka_unit_test(a_moved_tag_comes_as_a_patch),
+        cmocka_unit_test(a_patch_waits_for_a_voter_that_is_applying_the_move),
         cmocka_unit_test(a_release_comes_as_a_patch),
         cmocka_unit_test(a_tag_comes_whole_once_its_base_has_expired),
         cmocka_unit_test(a_patch_does_not_undo_a_purge),

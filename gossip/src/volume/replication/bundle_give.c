@@ -235,11 +235,19 @@ static struct bundle_answer answer_question(struct gossip_replication *replicati
     struct bundle *bundle = question->awaited.length > 0
                                 ? find_awaited(replication, &attached->id, &question->awaited, update)
                                 : choose_bundle(replication, attached, question, update);
-    if (bundle == NULL)
-        return (struct bundle_answer){
-            .id = question->id,
-            .phase = is_postponed(replication, attached, question) ? BUNDLE_BUILDING : BUNDLE_DROPPED};
-    struct bundle_answer answer = {.id = question->id, .phase = bundle->phase, .bytes = bundle->bytes};
+    struct bundle_answer answer = {.id = question->id};
+
+    /* The asker gives up unless this figure rises, and applying the move of a large tag takes long. */
+    if (bundle_is_patch(&question->subject))
+        answer.bytes = attached->partial_steps;
+
+    if (bundle == NULL) {
+        answer.phase = is_postponed(replication, attached, question) ? BUNDLE_BUILDING : BUNDLE_DROPPED;
+        return answer;
+    }
+
+    answer.phase = bundle->phase;
+    answer.bytes += bundle->bytes;
     bundle->used_ms = replication->rpc->now_ms;
     if (bundle->phase == BUNDLE_READY && question->awaited.length == 0) {
         answer.manifest = bundle->manifest;

@@ -218,7 +218,8 @@ add_executable(remora-faulty ../node/src/main_node.c integration/faulty.c)
 target_compile_options(remora-faulty PRIVATE -Wno-missing-prototypes)
 target_link_options(remora-faulty PRIVATE LINKER:--wrap=node_transport_listen LINKER:--wrap=node_bulk_new
                                         LINKER:--wrap=node_bulk_record_write_piece LINKER:--wrap=draft_hashes_note_change
-                                        LINKER:--wrap=node_file_write LINKER:--wrap=node_transport_start)
+                                        LINKER:--wrap=node_file_write LINKER:--wrap=node_transport_start
+                                        LINKER:--wrap=node_store_sample)
 target_link_libraries(remora-faulty PRIVATE remora_node remora_client)
 
 # A node that dies in the middle of a request, or whose kernel is older than 6.9, for test_mount_resume.py.

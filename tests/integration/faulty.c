@@ -5,9 +5,13 @@
  *   closed    its port is announced, and refuses everybody; connections are one-way, so no call gets around that
  *   corrupt   one piece in four is changed on its way out
  *
+ * If REMORA_FULL_SAMPLES is a number, the disk appears full in so many of the node's first measurements.
+ *
  * If REMORA_STALL names a FIFO, a write of STALLED_BYTES to a draft lasts until a writer has opened and closed that FIFO.
  * A write of one byte more waits before it changes the draft. */
+#include "backends/store/store.h"
 #include "backends/transport/bulk.h"
+#include "replica/space.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -118,4 +122,16 @@ int __wrap_node_file_write(struct node_file *file, const void *data, size_t n, u
 {
     stall_if(n == STALLED_BYTES + 1);
     return __real_node_file_write(file, data, n, offset);
+}
+
+void __real_node_store_sample(const struct node_store *store, struct replica_space *space);
+
+void __wrap_node_store_sample(const struct node_store *store, struct replica_space *space)
+{
+    static _Atomic unsigned long samples;
+    const char *full_samples = getenv("REMORA_FULL_SAMPLES");
+
+    __real_node_store_sample(store, space);
+    if (full_samples != NULL && atomic_fetch_add(&samples, 1) < strtoul(full_samples, NULL, 10))
+        space->available = 0;
 }

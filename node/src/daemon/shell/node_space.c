@@ -51,8 +51,15 @@ static void reserve_made(struct node_job *job)
 
 static void restore_reserve(struct node *node)
 {
-    struct reserve_job *job = malloc(sizeof *job);
     assert(!node->space.restoring);
+
+    /* Space can also return while the node starts or ends, when it has no workers. */
+    if (node->workers == NULL) {
+        (void)node_store_reserve_make(node->store, node->store->reserve.size);
+        return;
+    }
+
+    struct reserve_job *job = malloc(sizeof *job);
     if (job == NULL)
         return;
     *job = (struct reserve_job){.job = {.run = run_reserve, .done = reserve_made}, .node = node};

@@ -98,7 +98,7 @@ class Helpers(Case):
                 result = remora.run("volume", "create", "v", "--origin", "s3://bucket/p", socket_path=path)
             finally:
                 node.terminate()
-        self.assertRegex(result.stderr.decode(), "voter .* credential_process of profile default.*a node has no terminal")
+        self.assertRegex(result.stderr.decode(), "node .* credential_process of profile default.*a node has no terminal")
         self.assertNotIn("ann", self.take_signers())
 
 

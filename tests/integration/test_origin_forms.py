@@ -66,6 +66,11 @@ class Forms(Case):
             result = self.node.cli(words[0], "s3://bucket/emptied", *words[1:], check=1)
             self.assertIn(b"contains no files", result.stderr)
 
+    def test_a_mistyped_prefix_gets_only_advice_that_fits_a_url(self) -> None:
+        error = self.node.cli("ls", "s3://bucket/mistyped", check=1).stderr.decode()
+        self.assertIn("check its spelling", error)
+        self.assertNotIn("--refresh", error)
+
     def test_a_missing_branch_is_not_blamed_on_the_token(self) -> None:
         self.hub.publish("o/branches", {"a": b"1"}, branch="feature/x")
         error = self.node.cli("cat", "hf://o/branches@feature/x/a", check=1).stderr

@@ -211,7 +211,7 @@ class Hub(Case):
     def test_a_gate_is_named_at_once(self) -> None:
         self.hub.publish(self.repository, {"README.md": b"1", "w.bin": b"12345"}, gated=True)
         result = self.voter.cli("volume", "create", self.volume, "--origin", f"hf://{self.repository}", check=None)
-        self.assertRegex(result.stderr.decode(), f"voter {self.voter.name} .*is gated.*the token is from {self.token_file}")
+        self.assertRegex(result.stderr.decode(), f"node {self.voter.name} .*is gated.*the token is from {self.token_file}")
         self.assertNotIn(self.volume.encode(), self.voter.cli("volume", "list").stdout)
 
     def test_a_refusal_without_a_code_gives_the_reason_of_the_hub(self) -> None:

@@ -3,6 +3,7 @@
  * The marker is read before the first key, and each commit requires that no other voter has changed it. So an older listing
  * never replaces a newer one, and two listings never mix. */
 #include "backends/origin/lister.h"
+#include "gossip/origin_name.h"
 #include "gossip/purge.h"
 #include "platform/process/log.h"
 #include "services/api/api_internal.h"
@@ -120,15 +121,24 @@ static void commit_parts(struct api_call *call)
 }
 
 /* An empty volume would hide a mistake in its URL, and would capture that URL from a volume with a shorter prefix. */
-static int check_first_listing(struct listing *listing, const struct gossip_origin *origin)
+static int check_first_listing(struct listing *listing, const struct gossip_volume *volume)
 {
+    const struct gossip_origin *origin = &volume->origin;
     struct node_origin_lister *lister = &listing->lister;
     if (listing->marker.stamp.hlc != 0 || origin->refresh_ms != 0 ||
         lister->plan.counts.objects + lister->plan.counts.skipped > 0)
         return 0;
-    snprintf(lister->text, sizeof lister->text, "%s. To wait for an upload, create the volume with --refresh",
-             lister->keys > 0 && origin->include[0] != '\0' ? "no file matches the --include patterns"
-                                                            : "it contains no files; check its spelling");
+
+    const char *cause = "it contains no files; check its spelling";
+    if (lister->keys > 0 && origin->include[0] != '\0')
+        cause = "no file matches the --include patterns";
+
+    /* Only `volume create` has that option, and the user of a URL has not run it. */
+    const char *advice = ". To wait for an upload, create the volume with --refresh";
+    if (gossip_origin_name_is_implicit(volume))
+        advice = "";
+
+    snprintf(lister->text, sizeof lister->text, "%s%s", cause, advice);
     lister->code = REPLICA_E_NOTFOUND;
     return lister->code;
 }
@@ -212,7 +222,7 @@ static void list_and_commit(struct api_call *call)
 
         call->code = judge_lister(listing);
         if (call->code == 0 && volume != NULL)
-            call->code = check_first_listing(listing, &volume->origin);
+            call->code = check_first_listing(listing, volume);
         if (call->code == 0 && !listing->lister.is_unchanged)
             API_AWAIT(call, api_task_call(call, commit_parts));
 

@@ -72,7 +72,7 @@ static void fail_unlisted(struct api_call *call, const struct gossip_refresh_cal
     struct gossip_member_record voter;
     if (gossip_member_find(gossip_peer_member(api_peer(call)), &ask->voter, &voter))
         api_call_fail(call, code == REPLICA_E_MALFORMED ? REPLICA_E_ORIGIN : code,
-                      "voter %s has not listed %s: %s", voter.name, url, ask->result.text);
+                      "node %s cannot list %s: %s", voter.name, url, ask->result.text);
     else
         api_call_fail(call, code,
                       "no voter of %s has answered in time; `remora cluster status` shows the voters", url);

@@ -17,12 +17,12 @@ class Cluster(MachineTest):
         self.assertIn("cluster init", self.sh("remora status", check=1))
         self.sh("remora down; remora up; remora cluster init; remora volume create v; remora status")
 
-    def wait_for_status(self, working: bool, survives: int) -> None:
+    def wait_for_status(self, working: bool, survives: int, options: str = "") -> None:
         def is_shown() -> bool:
-            status = self.json("remora status", check=None)
+            status = self.json(f"remora status {options}", check=None)
             return (status["working"], status["survives"], status["local_volumes"]) == (working, survives, 0)
 
-        remora.wait_for(lambda: self.sh("remora status", check=None), is_shown)
+        remora.wait_for(lambda: self.sh(f"remora status {options}", check=None), is_shown)
 
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_status_counts_the_spare_voters_and_down_needs_a_quorum(self) -> None:
@@ -36,10 +36,12 @@ class Cluster(MachineTest):
             remora mount v m""")
         self.wait_for_status(working=True, survives=1)
 
-        self.sh("remora down --socket s7430")
+        self.wait_for_status(working=True, survives=1, options="--socket s7430")
+        self.assertNotIn("quorum", self.sh("remora down --socket s7430"))
         self.wait_for_status(working=True, survives=0)
 
-        self.sh("remora down --socket s7420; mkdir m/d")
+        self.wait_for_status(working=True, survives=0, options="--socket s7420")
+        self.assertIn("1 volume has no quorum", self.sh("remora down --socket s7420; mkdir m/d"))
         self.wait_for_status(working=False, survives=0)
         self.assertIn("the node keeps running", self.sh("remora down --timeout 1", check=None))
         self.assertIn("uncommitted", self.sh("remora status", check=1))

@@ -8,6 +8,7 @@
  *   ready.h                  when a start has succeeded
  *   state.h, options.h       what is remembered between commands
  *   given.h, store.h         the options of this call, and the default data directory
+ *   stranded.h               the quorums that other nodes lose by a stop
  *   summary.h                the facts that `status` prints
  *   process.h, users.h       the node's process, and the processes that use its mounts
  *

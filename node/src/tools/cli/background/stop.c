@@ -4,6 +4,7 @@
 #include "platform/process/quote.h"
 #include "replica/plural.h"
 #include "tools/cli/background/process.h"
+#include "tools/cli/background/stranded.h"
 #include "tools/cli/background/users.h"
 
 #include <assert.h>
@@ -17,6 +18,7 @@ struct stop {
     struct cli *cli;
     pid_t pid;
     struct cli_value *mounts;
+    struct background_stranded stranded;
 };
 
 /* Visits all views, also after one has failed, so that the user learns of all obstacles at once. */
@@ -130,6 +132,8 @@ static int check_and_commit(struct stop *stop, const char *socket)
     code = visit_views(stop, commit_view);
     if (code != 0)
         return code;
+
+    stop->stranded = background_stranded_find(stop->cli);
     return visit_views(stop, check_committed);
 }
 
@@ -161,12 +165,15 @@ int background_stop(struct cli *cli, pid_t pid, const char *socket, bool force)
 
     assert(pid > 0);
 
-    const int code = force ? 0 : check_and_commit(&stop, socket);
+    int code = force ? 0 : check_and_commit(&stop, socket);
     cli_progress_hide(&cli->progress);
     cli_value_destroy(&stop.mounts);
     cli_disconnect(cli);
     if (code != 0)
         return cli_fail(code, "the node keeps running; `remora down --force` stops it anyway");
 
-    return end_process(cli, pid, force);
+    code = end_process(cli, pid, force);
+    if (code == 0)
+        background_stranded_warn(&stop.stranded);
+    return code;
 }

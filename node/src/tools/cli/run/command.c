@@ -272,6 +272,8 @@ static int wait_for(const struct command *command, pid_t child, pid_t witness, c
             serve_again(command, child);
         if (number <= 0 || number == SIGCHLD || info.si_code == SI_KERNEL)
             continue;
+        if (number == SIGTERM) /* A second one could interrupt the save that the first has begun. */
+            witness_await(witness, number);
         if (getpgid(child) == getpgrp() && ((told | witness_signals(witness)) >> (number - 1) & 1) != 0)
             renew_witness(&witness, &told, number);
         else

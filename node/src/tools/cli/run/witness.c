@@ -2,6 +2,8 @@
 
 #include "platform/process/syscalls.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -9,6 +11,16 @@
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
+
+#define AWAIT_MS      100 /* enough to signal thousands of processes, and little of a job's time to save */
+#define AWAIT_STEP_MS 5
+
+/* `pkill remora` does not reach the program, so it must not reach the witness either. */
+static void rename_witness(void)
+{
+    prctl(PR_SET_NAME, "signal-witness");
+    memset(program_invocation_name, ' ', strlen(program_invocation_name));
+}
 
 pid_t witness_begin(void)
 {
@@ -19,6 +31,7 @@ pid_t witness_begin(void)
     sigfillset(&all);
     sigprocmask(SIG_BLOCK, &all, NULL);
     prctl(PR_SET_PDEATHSIG, SIGKILL);
+    rename_witness();
     syscalls_close_from(0); /* who reads our output is not to wait for this one */
     while (getppid() != 1)
         pause();
@@ -49,4 +62,12 @@ uint64_t witness_signals(pid_t witness)
             pending = strtoull(line + sizeof KEY - 1, NULL, 16);
     fclose(status);
     return pending;
+}
+
+void witness_await(pid_t witness, int number)
+{
+    const uint64_t bit = UINT64_C(1) << (number - 1);
+
+    for (int ms = 0; ms < AWAIT_MS && (witness_signals(witness) & bit) == 0; ms += AWAIT_STEP_MS)
+        poll(NULL, 0, AWAIT_STEP_MS);
 }

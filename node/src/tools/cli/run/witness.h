@@ -12,5 +12,7 @@ pid_t witness_begin(void);
 void witness_end(pid_t *witness);
 /* The signals that its group was sent since it began: bit n - 1 is signal n. */
 uint64_t witness_signals(pid_t witness);
+/* Gives the signal a moment to reach the witness. A shutdown signals all processes, but one by one. */
+void witness_await(pid_t witness, int number);
 
 #endif

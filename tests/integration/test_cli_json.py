@@ -49,7 +49,7 @@ class Json(unittest.TestCase):
         self.expect(["version"], "version")
         self.expect(["file", "kind", "id"], "keygen", os.path.join(self.at, "key"))
         self.assertIsInstance(self.expect(["store", "name", "version", "cluster", "waiting", "endpoint", "data", "data_device", "data_inode", "mount_namespace", "mounting", "key_file", "revoked", "pid", "generation",
-                                           "features"], "wait")["pid"], int)
+                                           "grace_period", "features"], "wait")["pid"], int)
         self.expect(VOLUME, "volume", "create", "v")
         self.expect(VOLUME, "volume", "create", "v", "--if-missing")
         self.expect(["volumes", "more"], "volume", "list")

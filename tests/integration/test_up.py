@@ -199,7 +199,7 @@ class Mounts(MachineTest):
                 self.machine.wait_for(f"grep -w stopped {node['log']}")
             self.machine.power_off()
             self.machine.boot()
-            self.assertEqual(self.sh("remora up -q; cat m/f ro/f; ls gone"), "1\n1\n")
+            self.assertEqual(self.sh("remora up -q --shutdown-timeout 1; cat m/f ro/f; ls gone"), "1\n1\n")
 
     def test_down_refuses_while_a_program_uses_a_mount(self) -> None:
         for script in ("cd m; remora down; true", "exec 3>m/f; remora down; true",

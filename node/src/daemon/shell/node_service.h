@@ -92,6 +92,10 @@ struct node_service {
     void (*settled)(void *self, const struct replica_id *view, uint64_t draft,
                     const struct replica_blob *blob);
 
+    /* The grace period before a shutdown (node_grace.h) */
+    bool (*is_in_use)(void *self);  /* Whether a program may still save something through the service. */
+    void (*commit_now)(void *self); /* Starts the background commits ahead of their time. */
+
     /* A graceful shutdown (node_shutdown.c), in this order */
     void (*stop_accepting)(void *self);
     /* Exclusive. Calls `done` once the views have all that programs wrote. keeps: the next node takes the mounts over. */

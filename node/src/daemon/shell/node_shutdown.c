@@ -16,11 +16,16 @@
  * commit needs the other nodes. A second signal ends the process at once.
  *
  * With --keep-mounts, SIGTERM leaves the mounts to the next node. They are served until the loop stops, and get a
- * last background commit. What programs write after that is for the next node to commit. */
+ * last background commit. What programs write after that is for the next node to commit.
+ *
+ * The node of `remora up` does that only for the SIGTERM of a restart. Any other SIGTERM begins a grace
+ * period (node_grace.h), after which the node unmounts, because no next node will come. */
+#include "daemon/shell/node_grace.h"
 #include "daemon/shell/node_internal.h"
 #include "daemon/shell/node_orders.h"
 
 #include "gossip/bucket_status.h"
+#include "platform/process/log_file.h"
 #include "platform/process/supervisor.h"
 #include "replica/error.h"
 
@@ -214,6 +219,12 @@ void node_shutdown(struct node *node)
     on_unmounted(node);
 }
 
+/* `remora up` sends its SIGTERM with sigqueue(3). Init systems, schedulers and shells use kill(2). */
+static bool is_machine_shutdown(const struct signalfd_siginfo *info)
+{
+    return node_log_file_is_from_up() && info->ssi_signo == SIGTERM && info->ssi_code != SI_QUEUE;
+}
+
 static void on_signal(void *context, uint32_t events)
 {
     struct node *node = context;
@@ -221,6 +232,15 @@ static void on_signal(void *context, uint32_t events)
     (void)events;
     if (read(node->signal_fd, &info, sizeof info) != (ssize_t)sizeof info)
         return;
+
+    if (is_machine_shutdown(&info)) {
+        node_grace_begin(node);
+        return;
+    }
+    /* systemd sends SIGHUP after SIGTERM, and reloading the keys would cut the links during a commit. */
+    if (info.ssi_signo == SIGHUP && node_grace_has_begun())
+        return;
+
     if (info.ssi_signo == SIGHUP) {
         node_orders_reload_keys(node);
         node_keys_exchange(node);

@@ -2,6 +2,7 @@
  * late. */
 #include "daemon/shell/node_internal.h"
 
+#include "daemon/shell/node_grace.h"
 #include "daemon/shell/node_locks.h"
 #include "replica/contents_files.h"
 
@@ -16,6 +17,7 @@ static void on_tick(void *context)
     node_reach_look(node);
     NODE_SERVICES_EACH (node, tick)
         service->hooks->tick(self);
+    node_grace_tick(node);
     node_alarm_look(node);
     node_history_look(node);
     node_unseen_check(node, NULL);

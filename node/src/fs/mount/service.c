@@ -72,6 +72,17 @@ static void on_damaged(void *mounts, const struct replica_content_id *contents, 
     mount_repair_note_damage(mounts, contents, n);
 }
 
+/* A job has no open file between two saves, so a mount counts even if it seems idle. */
+static bool on_is_in_use(void *self)
+{
+    const struct node_mounts *mounts = self;
+
+    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
+        if (mount_options_publishes(&mount->options))
+            return true;
+    return false;
+}
+
 static void on_drain(void *mounts, bool keeps, void (*done)(void *context), void *context)
 {
     if (keeps)
@@ -123,6 +134,7 @@ const struct node_service NODE_MOUNTS_SERVICE = {
     .list_open_drafts = on_list_open_drafts,
     .settled = on_settled,
     .damaged = on_damaged,
+    .is_in_use = on_is_in_use,
     .drain = on_drain,
     .keeps_view = on_keeps_view,
     .defers_commit = on_defers_commit,

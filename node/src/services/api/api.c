@@ -384,6 +384,22 @@ static void on_write_metrics(void *api, struct replica_buffer *page)
                        node_api_connections(api));
 }
 
+/* `remora run` commits through its connection after its mounts have ended. */
+static bool on_is_in_use(void *self)
+{
+    const struct node_api *api = self;
+
+    REPLICA_LIST_EACH (const struct api_session, session, &api->sessions, link)
+        if (session->program != 0)
+            return true;
+    return false;
+}
+
+static void on_commit_now(void *api)
+{
+    background_commit(api);
+}
+
 static void on_stop_accepting(void *api)
 {
     node_api_stop_accepting(api);
@@ -409,6 +425,8 @@ static void on_reopening(void *api, int code)
 
 const struct node_service NODE_API_SERVICE = {
     .write_metrics = on_write_metrics,
+    .is_in_use = on_is_in_use,
+    .commit_now = on_commit_now,
     .stop_accepting = on_stop_accepting,
     .close_client_files = on_close_client_files,
     .reopening = on_reopening,

@@ -1,6 +1,7 @@
 /* The node, its cluster, and how both are doing. */
 #include "backends/bucket/counters.h"
 #include "daemon/revocation/exclusion.h"
+#include "daemon/shell/node_grace.h"
 #include "fs/files/files.h"
 #include "fs/mount/mount.h"
 #include "gossip/budget.h"
@@ -50,6 +51,7 @@ void api_cluster_node_info(struct api_call *call)
     if (api_pack_has(&call->result, "key_file", config->key != NULL))
         api_pack_cstr(&call->result, "key_file", config->key);
     api_pack_bool(&call->result, "revoked", node_exclusion_is_revoked(api_node(call->api)));
+    api_pack_bool(&call->result, "grace_period", node_grace_has_begun());
     api_pack_uint(&call->result, "data_device", data.st_dev);
     api_pack_uint(&call->result, "data_inode", data.st_ino);
     api_pack_uint(&call->result, "mount_namespace", mount_namespace.st_ino);

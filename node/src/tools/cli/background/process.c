@@ -301,6 +301,14 @@ static bool detach_from_caller(int log)
            dup2(log, STDERR_FILENO) >= 0 && chdir("/") == 0;
 }
 
+void background_process_hand_over(pid_t pid)
+{
+    assert(pid > 0);
+
+    /* The node takes a SIGTERM from kill(2) for the shutdown of its machine (node_shutdown.c). */
+    (void)sigqueue(pid, SIGTERM, (union sigval){0});
+}
+
 /* The child shares the lock of commands until its exec, so no command finds the machine between two nodes. */
 static int become_successor(const struct background_state *state, const struct background_launch *launch,
                             int log)
@@ -309,7 +317,7 @@ static int become_successor(const struct background_state *state, const struct b
         return cli_fail(CLI_FAILED, "cannot run in the background: %s", strerror(errno));
 
     if (launch->previous != 0) {
-        kill(launch->previous, SIGTERM);
+        background_process_hand_over(launch->previous);
         if (!background_process_await_exit(launch->previous, launch->stop_ms))
             return CLI_UNAVAILABLE;
     }

@@ -16,6 +16,9 @@ struct background_launch {
     uint64_t stop_ms;                         /* how long that node may take to exit */
 };
 
+/* Tells the node to stop without a grace period, and to leave its mounts to the next node. */
+void background_process_hand_over(pid_t pid);
+
 /* Starts a child that ends the previous node with SIGTERM, waits for its exit, and becomes the node. The
  * restart therefore completes even if this command is killed. */
 int background_process_spawn(const struct background_state *state, const struct background_launch *launch,

@@ -132,7 +132,10 @@ static void end_failed_node(const struct start *start)
     if (background_process_await_exit(failed, 0))
         return;
 
-    kill(failed, start->keeps_store ? SIGTERM : SIGINT);
+    if (start->keeps_store)
+        background_process_hand_over(failed);
+    else
+        kill(failed, SIGINT);
     if (background_process_await_exit(failed, start->stop_ms))
         return;
 
@@ -246,6 +249,28 @@ static int refuse_other_node(struct start *start)
                     start->cli->remora->path);
 }
 
+/* Such a node answers as usual, but is about to stop. */
+static bool is_in_grace_period(struct cli *cli)
+{
+    struct cli_value *info = NULL;
+
+    if (cli->remora == NULL || cli_call_try(cli, "node.info", NULL, &info) != 0)
+        return false;
+
+    const bool has_begun = cli_value_bool(info, "grace_period");
+    cli_value_destroy(&info);
+    return has_begun;
+}
+
+static bool needs_restart(const struct start *start)
+{
+    assert(start->previous > 0);
+
+    if (start->flags & BACKGROUND_RESTART)
+        return true;
+    return !background_process_is_current(start->previous, start->options) || is_in_grace_period(start->cli);
+}
+
 int background_start(struct cli *cli, struct background_state *state, struct background_options *options,
                      unsigned flags, enum background_action *ret_action)
 {
@@ -267,7 +292,7 @@ int background_start(struct cli *cli, struct background_state *state, struct bac
 
     if (start.previous == 0)
         action = BACKGROUND_STARTED;
-    else if (!(flags & BACKGROUND_RESTART) && background_process_is_current(start.previous, options))
+    else if (!needs_restart(&start))
         action = BACKGROUND_UNCHANGED;
 
     start.wait.pid = start.previous;

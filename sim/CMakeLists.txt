@@ -23,7 +23,7 @@ foreach(source ${SWITCHABLE})
 endforeach()
 add_library(switched OBJECT EXCLUDE_FROM_ALL ${SWITCHED})
 target_compile_definitions(switched PRIVATE REMORA_MUTANTS)
-if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # Every build compiles them, but only the long run needs their speed.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU") # Every build compiles them, but only the gate needs their speed.
   target_compile_options(switched PRIVATE -Og -Wno-format-truncation -Wno-maybe-uninitialized)
 endif()
 target_include_directories(switched PRIVATE ../replica/src ../gossip/src)

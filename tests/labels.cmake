@@ -10,7 +10,6 @@ set(KNOWN_LABELS
     gate           # CI omits it. The gate and the long run have it.
     full           # Only the long run has it.
     full-sanitized # With a sanitizer, only the long run has it.
-    full-tsan      # With TSan, only the long run has it.
     # Which parts of tests/run.sh run it again
     slice          # asan: an integration test or simulation through which much of the code runs
     threaded       # tsan: it passes through a node's threads.
@@ -48,9 +47,6 @@ function(derive_labels kind variable)
 
   # The seeds already run the simulated code under the sanitizers.
   if(REMORA_SANITIZE AND ("full-sanitized" IN_LIST labels OR (kind STREQUAL sim AND NOT "slice" IN_LIST labels)))
-    list(APPEND labels full)
-  endif()
-  if(REMORA_SANITIZE MATCHES "thread" AND "full-tsan" IN_LIST labels)
     list(APPEND labels full)
   endif()
 

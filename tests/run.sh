@@ -8,9 +8,9 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-SHORT_PARTS="quick lint release older headers asan tsan"
-GATE_PARTS="seeds mutants slow differential slow-disk older jobs systems portable kernel"
-FULL_PARTS="lint release asan tsan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz arm64"
+SHORT_PARTS="quick lint release older headers asan"
+GATE_PARTS="seeds mutants tsan slow differential slow-disk older jobs systems portable kernel"
+FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz arm64"
 FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems ecosystem"
 QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
     python3-pyte python3-pytest"
@@ -111,8 +111,6 @@ run_part() {
     timed) check release -j 1 -L timed ;;
     asan)
         [ $full = yes ] || target=short
-        build asan "${target:-}"
-        build_ahead tsan threaded
         # Recording 30 frames for each allocation takes a sixth of the time. A test that is run by hand shows them all.
         export ASAN_OPTIONS="${ASAN_OPTIONS:-malloc_context_size=6}"
         check asan -L 'unit|sim|fuzz|slice'

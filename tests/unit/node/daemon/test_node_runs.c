@@ -1,6 +1,6 @@
 /* Runs of chunks between the shells of two nodes, from the order to the events. Both shells share one loop; the transports
  * and stores are real, and the peers' steps are recorded. */
-/* Labels: full-tsan slow threaded long */
+/* Labels: slow threaded long */
 #include "contents_fixture.h"
 #include "transport_fixture.h"
 

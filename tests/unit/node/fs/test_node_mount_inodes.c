@@ -1,5 +1,5 @@
 /* What the kernel knows of a mount: which inode is which, where it is, and when it is forgotten. */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "fs/mount/inodes/inodes.h"
 
 #include "replica/error.h"

@@ -1,5 +1,5 @@
 /* contents: one conformance test on a memory disk and on a file system, faults of the memory disk, and threads. */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "contents_fixture.h"
 
 #include <pthread.h>

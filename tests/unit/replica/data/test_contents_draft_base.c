@@ -1,5 +1,5 @@
 /* Drafts that rest on a content, or on other drafts, and have only the chunks that were written. */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "draft_fixture.h"
 
 #include <dirent.h>

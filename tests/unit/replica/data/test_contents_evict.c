@@ -1,5 +1,5 @@
 /* Eviction of ranges: a content larger than the capacity passes through, and no reader ever gets wrong bytes. */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "contents_fixture.h"
 
 #include "replica/contents_loan.h"

@@ -1,5 +1,5 @@
 /* The versions of a growing file share their bytes (replica/contents_fold.h, replica/append.h). */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "replica_support.h"
 
 #include "replica/append.h"

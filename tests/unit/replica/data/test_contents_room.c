@@ -1,5 +1,5 @@
 /* The limits of contents in files: capacity, and the floor of free space. */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "contents_fixture.h"
 #include "draft_support.h"
 

@@ -1,5 +1,5 @@
 /* Snapshots of LevelDB stay frozen for many threads, and do not make it revive deleted records. */
-/* Labels: full-tsan threaded */
+/* Labels: threaded */
 #include "kv_fixture.h"
 #include "replica/scan.h"
 

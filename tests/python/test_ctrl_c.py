@@ -5,6 +5,7 @@ import os
 import random
 import socket
 import sys
+import tempfile
 import threading
 
 import msgpack
@@ -97,7 +98,7 @@ def test_replies_keep_their_descriptors_through_any_cuts_and_interrupts(seed):
         for message in sent:
             data = msgpack.packb(message)
             cut = chance.randrange(1, len(data))
-            with open(os.memfd_create("reply"), "wb") as file:
+            with tempfile.TemporaryFile() as file:  # Python from conda-forge has no os.memfd_create.
                 file.truncate(message[1])
                 socket.send_fds(node, [data[:cut]], [file.fileno()] if "fd" in message[3] else [])
             if chance.random() < 0.7:

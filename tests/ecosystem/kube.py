@@ -1,8 +1,5 @@
-"""A Kubernetes cluster of one machine: etcd, the API server, the controllers, the scheduler, and a kubelet with containerd. It has its own
-network, mount and PID namespaces, so its pods have addresses, the chart's default paths are free, and nothing outlives it."""
+"""A Kubernetes cluster in one sandbox: etcd, the API server, the controllers, the scheduler and a kubelet."""
 import contextlib
-import ctypes
-import glob
 import http.client
 import json
 import os
@@ -18,32 +15,12 @@ import urllib.parse
 import kubelet
 import nodes
 import yaml
+from sandbox import API, DNS, MACHINE, WAIT_S, Sandbox, namespaces
 
-API, MACHINE, DNS = "10.96.0.1", "10.96.0.2", "10.96.0.10"
 ZONE = "north-1a"
 PROGRAMS = ("dbus-daemon", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "containerd", "podman", "helm", "/usr/lib/cni/bridge")
 CONTROLLERS = ("daemonset,deployment,replicaset,statefulset,job,endpoint,garbagecollector,serviceaccount,root-ca-cert-publisher,"
                "persistentvolume-binder,pvc-protection,pv-protection,resourcequota")
-WAIT_S = 5 * nodes.READY_S
-# The kubelet would set these for the whole kernel.
-SYSCTLS = {"vm/overcommit_memory": 1, "vm/panic_on_oom": 0, "kernel/panic": 10, "kernel/panic_on_oops": 1, "kernel/keys/root_maxkeys": 1000000,
-           "kernel/keys/root_maxbytes": 25000000}
-SETUP = f"""
-# These copies would keep the mounts of other tests alive.
-for path in $(awk '$3 == "fuse.remora" {{ print $2 }}' /proc/self/mounts); do umount --lazy --no-canonicalize $path || true; done
-mkdir lib log
-mount --bind lib /var/lib
-mount --bind log /var/log
-mount -t tmpfs none /run
-for setting in {' '.join(f'{name}={value}' for name, value in SYSCTLS.items())}; do
-    file=$(mktemp -p /run) && echo ${{setting#*=}} > $file && mount --bind $file /proc/sys/${{setting%=*}}
-done
-mount --make-rshared /
-ip link set lo up
-for address in {API} {MACHINE} {DNS}; do ip address add $address/32 dev lo; done
-echo ready
-while :; do sleep 1d & wait; done
-"""
 NETWORK = {"cniVersion": "0.4.0", "name": "pods", "type": "bridge", "isDefaultGateway": True, "ipam": {"type": "host-local", "subnet": "10.88.0.0/16"}}
 
 
@@ -51,18 +28,14 @@ def is_available():
     return os.geteuid() == 0 and os.path.exists("/dev/fuse") and all(map(shutil.which, PROGRAMS))
 
 
-class Cluster:
+class Cluster(Sandbox):
     def __init__(self, directory, holder):
-        self.directory, self.holder = directory, holder
+        super().__init__(directory, holder)
         self.context = ssl.create_default_context()
         self.context.check_hostname, self.context.verify_mode = False, ssl.CERT_NONE  # It has made its certificate itself.
-        self.environment = {"PATH": os.environ["PATH"], "HOME": directory, "KUBECONFIG": f"{directory}/config",
-                            "DBUS_SYSTEM_BUS_ADDRESS": f"unix:path={directory}/bus"}
+        self.environment["KUBECONFIG"] = f"{directory}/config"
+        self.environment["DBUS_SYSTEM_BUS_ADDRESS"] = f"unix:path={directory}/bus"
         self.logind = self.kubelet = None
-
-    def start(self, *command):
-        with open(f"{self.directory}/{command[0]}.log", "ab") as log:
-            return subprocess.Popen(self.inside(*command), env=self.environment, stdout=log, stderr=log)
 
     def boot(self):
         program = os.path.join(os.path.dirname(os.path.abspath(__file__)), "logind.py")
@@ -76,17 +49,6 @@ class Cluster:
         for nsenter, number in (self.logind, signal.SIGUSR1), (self.kubelet, signal.SIGKILL):
             os.kill(int(subprocess.check_output(["ps", "-o", "pid=", "--ppid", str(nsenter.pid)])), number)
             nsenter.wait(WAIT_S)
-
-    def inside(self, *command):
-        return ["nsenter", f"--target={self.holder}", "--net", "--mount", f"--pid=/proc/{self.holder}/ns/pid_for_children", *command]
-
-    def run(self, *command, **options):
-        done = subprocess.run(self.inside(*command), env=self.environment, capture_output=True, text=True, check=False, timeout=WAIT_S, **options)
-        assert done.returncode == 0, f"{' '.join(command)}: {done.stdout}{done.stderr}"
-        return done.stdout
-
-    def ctr(self, *words):
-        return self.run("ctr", "--address", f"{self.directory}/containerd.sock", "--namespace", "k8s.io", *words)
 
     def request(self, method, path, body=None):
         with contextlib.closing(http.client.HTTPSConnection(API, context=self.context, timeout=60)) as connection:
@@ -149,59 +111,31 @@ class Cluster:
         return query[:2] + struct.pack(">5H", 0x8580, 1, len(addresses), 0, 0) + query[12 : at + 5] + records
 
 
-def write_settings(directory):
-    machine = kubelet.kubelet_settings(directory, 10250)
-    del machine["staticPodPath"]
-    machine.update(address=MACHINE, clusterDNS=[DNS], clusterDomain="cluster.local", resolvConf="", syncFrequency="10s", volumeStatsAggPeriod="10s",
-                   makeIPTablesUtilChains=False, imageGCHighThresholdPercent=100, crashLoopBackOff={"maxContainerRestartPeriod": "2s"},
-                   featureGates={"KubeletCrashLoopBackOffMax": True}, volumePluginDir=f"{directory}/plugins",
+def write_settings(sandbox):
+    directory = sandbox.directory
+    machine = kubelet.kubelet_settings(directory)
+    machine.update(clusterDNS=[DNS], clusterDomain="cluster.local", syncFrequency="10s",
+                   volumeStatsAggPeriod="10s", crashLoopBackOff={"maxContainerRestartPeriod": "2s"},
+                   featureGates={"KubeletCrashLoopBackOffMax": True},
                    shutdownGracePeriod="90s", shutdownGracePeriodCriticalPods="30s")
     client = {"apiVersion": "v1", "kind": "Config", "current-context": "test", "users": [{"name": "test", "user": {"token": "token"}}],
               "clusters": [{"name": "test", "cluster": {"server": f"https://{API}", "insecure-skip-tls-verify": True}}],
               "contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}
-    files = {"kubelet.yaml": yaml.safe_dump(machine), "config": yaml.safe_dump(client), "tokens": "token,admin,1,system:masters\n",
-             "containerd.toml": kubelet.containerd_settings(directory), "network/pods.conf": json.dumps(NETWORK),
-             "registries/_default/hosts.toml": f'server = "{kubelet.NOWHERE}"\n[host."{kubelet.NOWHERE}"]\n'}
-    for name, text in files.items():
-        os.makedirs(os.path.dirname(f"{directory}/{name}"), exist_ok=True)
-        with open(f"{directory}/{name}", "w", encoding="utf-8") as file:
-            file.write(text)
+
+    sandbox.write("kubelet.yaml", yaml.safe_dump(machine))
+    sandbox.write("config", yaml.safe_dump(client))
+    sandbox.write("tokens", "token,admin,1,system:masters\n")
+    sandbox.write("network/pods.conf", json.dumps(NETWORK))
     subprocess.run(["openssl", "genrsa", "-out", f"{directory}/key", "2048"], check=True, stderr=subprocess.DEVNULL)
-
-
-@contextlib.contextmanager
-def in_network_of(pid):
-    """For this thread, and the threads that it starts."""
-    def enter(file):
-        assert ctypes.CDLL(None).setns(file.fileno(), 0) == 0
-
-    with open("/proc/thread-self/ns/net", "rb") as own, open(f"/proc/{pid}/ns/net", "rb") as other:
-        enter(other)
-        try:
-            yield
-        finally:
-            enter(own)
-
-
-def remove_control_groups(directory):
-    for task in glob.glob(f"{directory}/run/io.containerd.runtime.v2.task/k8s.io/*"):
-        for group in glob.glob(f"/sys/fs/cgroup/**/k8s.io/{os.path.basename(task)}", recursive=True):
-            nodes.wait_for(f"{group} is in use", lambda: not os.path.exists(group) or os.rmdir(group))
 
 
 @contextlib.contextmanager
 def cluster(podman, images):
     """podman has the images."""
-    with nodes.scratch() as directory, contextlib.ExitStack() as stack:
-        write_settings(directory)
-        kubelet.make_pause(podman, directory)
-        stack.callback(remove_control_groups, directory)
-        holder = stack.enter_context(subprocess.Popen(["unshare", "--net", "--mount-proc", "--pid", "--kill-child", "sh", "-ec", SETUP], cwd=directory,
-                                                      stdout=subprocess.PIPE))
-        stack.callback(holder.kill)
-        assert holder.stdout.readline() == b"ready\n"
-        stack.enter_context(in_network_of(holder.pid))
-        one = Cluster(directory, holder.pid)
+    with namespaces() as (directory, holder), contextlib.ExitStack() as stack:
+        one = Cluster(directory, holder)
+        write_settings(one)
+
         start = one.start
         start("dbus-daemon", "--session", f"--address={one.environment['DBUS_SYSTEM_BUS_ADDRESS']}")
         start("etcd", f"--data-dir={directory}/etcd", "--unsafe-no-fsync", "--heartbeat-interval=500", "--election-timeout=2500")
@@ -210,12 +144,7 @@ def cluster(podman, images):
               "--service-account-issuer=https://localhost", f"--service-account-key-file={directory}/key", "--authorization-mode=RBAC",
               f"--service-account-signing-key-file={directory}/key", "--service-cluster-ip-range=10.96.0.0/16", "--allow-privileged",
               "--kubelet-preferred-address-types=InternalIP", "--disable-admission-plugins=TaintNodesByCondition")
-        start("containerd", "--config", f"{directory}/containerd.toml")
-        nodes.wait_for("containerd does not answer", lambda: one.ctr("version"))
-        for image in (kubelet.PAUSE, *images):
-            podman("save", "--quiet", "--output", f"{directory}/image.tar", image)
-            one.ctr("images", "import", f"{directory}/image.tar")
-            os.remove(f"{directory}/image.tar")
+        one.start_containerd(podman, images)
         nodes.wait_for("the API server is not ready", lambda: one.request("GET", "/readyz") == "ok", WAIT_S)
         client = f"--kubeconfig={directory}/config"
         start("kube-controller-manager", client, "--secure-port=0", "--leader-elect=false", f"--controllers={CONTROLLERS}",

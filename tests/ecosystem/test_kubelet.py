@@ -30,8 +30,8 @@ def machine(engine):
 
 
 @pytest.fixture
-def founder():
-    """What the pods find by the name of a service."""
+def founder(machine):
+    """What the pods find by the name of a service. It runs in the machine's network."""
     with nodes.Cluster(1) as cluster:
         os.chmod(cluster.directory, 0o755)
         secret = os.path.join(cluster.directory, "secret")
@@ -42,7 +42,7 @@ def founder():
         yield cluster[1]
 
 
-def pod_of(machine, workload, founder, **commands):
+def pod_of(workload, founder, **commands):
     """commands: what containers run that are a user's own."""
     spec = workload["spec"]["template"]["spec"]
     spec["hostNetwork"] = True
@@ -57,8 +57,6 @@ def pod_of(machine, workload, founder, **commands):
             container.update(command=["sh", "-c", commands[container["name"]]], args=[])
             container.pop("readinessProbe", None)
     for volume in spec["volumes"]:
-        if "hostPath" in volume and not volume["hostPath"]["path"].startswith("/sys/"):
-            volume["hostPath"]["path"] = machine.directory + volume["hostPath"]["path"].removeprefix("/var/lib")
         if volume.pop("ephemeral", None):  # A claim needs a cluster.
             volume["emptyDir"] = {}
         if "secret" in volume:
@@ -68,14 +66,14 @@ def pod_of(machine, workload, founder, **commands):
 
 
 def wait_for_deletion(machine):
-    nodes.wait_for("the kubelet cannot delete a pod's volumes", lambda: not glob.glob(f"{machine.directory}/kubelet/pods/*/volumes/*/remora-volumes"))
+    nodes.wait_for("the kubelet cannot delete a pod's volumes", lambda: not glob.glob(f"{machine.directory}/lib/kubelet/pods/*/volumes/*/remora-volumes"))
 
 
 @pytest.fixture
 def helper(machine, founder):
     if not os.path.exists("/dev/fuse"):
         pytest.skip("needs /dev/fuse")
-    with machine.run("helper", pod_of(machine, chart.render()["DaemonSet"], founder)):
+    with machine.run("helper", pod_of(chart.render()["DaemonSet"], founder)):
         nodes.wait_for(tell(machine, "helper"), lambda: "listening" in machine.logs("helper", "mountd"))
         yield
         wait_for_deletion(machine)
@@ -88,7 +86,7 @@ def tell(machine, name):
 def test_a_server_begins_once_its_model_is_here(machine, founder):
     founder.cli("volume", "create", "weights")
     serve = "id -u; cat /volumes/weights/$FILE; trap exit TERM; sleep infinity & wait"
-    pod = pod_of(machine, read("kubernetes/inference.yaml")[0], founder, server=serve)
+    pod = pod_of(read("kubernetes/inference.yaml")[0], founder, server=serve)
     importer = pod["initContainers"][1]
     del importer["envFrom"]  # A secret needs a cluster.
     model, file = (setting["value"] for setting in importer["env"])
@@ -102,7 +100,7 @@ def test_a_job_works_in_a_mounted_volume_and_ends(machine, founder, helper):
     founder.cli("volume", "create", "runs")
     script = next(iter(read("kubernetes/training.yaml")))["spec"]["template"]["spec"]["containers"][0]["command"][-1]
     train = script.replace("python3 train.py /volumes/runs", "echo weights > /volumes/runs/checkpoint")
-    with machine.run("training", pod_of(machine, read("kubernetes/training.yaml")[0], founder, trainer=train)):
+    with machine.run("training", pod_of(read("kubernetes/training.yaml")[0], founder, trainer=train)):
         nodes.wait_for(tell(machine, "training"), lambda: machine.status("training")["phase"] == "Succeeded")
     assert founder.cli("cat", "runs", "/checkpoint").stdout == b"weights\n"
 
@@ -118,10 +116,10 @@ def test_an_open_file_survives_restarts_and_is_committed_when_the_pod_is_deleted
     founder.cli("volume", "create", "runs")
     train = "set -e; exec 3>/volumes/runs/log; trap 'echo end >&3; exit' TERM; for i in $(seq 99999); do echo $i >&3; echo $i; sleep 0.2; done"
     job = chart.render("sidecar.settings.background-commit=3600")["Job"]
-    with machine.run("job", pod_of(machine, job, founder, trainer=train)):
+    with machine.run("job", pod_of(job, founder, trainer=train)):
         wait_for_progress()
         for container in "remora", "trainer":
-            with open(f"/proc/{machine.pid('job', container)}/status", encoding="ascii") as status:
+            with open(f"{machine.process('job', container)}/status", encoding="ascii") as status:
                 assert {"Uid:\t7410\t7410\t7410\t7410\n", "CapBnd:\t0000000000000000\n"} <= set(status)
         machine.restart("job", "remora", signal.SIGTERM)
         wait_for_progress()
@@ -136,7 +134,7 @@ def test_an_open_file_survives_restarts_and_is_committed_when_the_pod_is_deleted
 
 def test_a_voter_of_the_chart_becomes_ready(machine, founder):
     stateful_set = chart.render("voters.replicas=1,zoneLabel=")["StatefulSet"]
-    pod = pod_of(machine, stateful_set, founder)
+    pod = pod_of(stateful_set, founder)
     pod["volumes"].append({"name": "data", "emptyDir": {}})
     settings = {one["name"]: one for one in pod["containers"][0]["env"]}
     settings["REMORA_JOIN"]["value"] = settings["REMORA_ADVERTISE"]["value"]
@@ -144,13 +142,13 @@ def test_a_voter_of_the_chart_becomes_ready(machine, founder):
         nodes.wait_for(tell(machine, "voter"), lambda: machine.container("voter", "remora").get("ready"))
 
 
-def at_address(machine, workload, founder, address, **commands):
+def at_address(workload, founder, address, **commands):
     """A pod with a loopback address of its own, which finds the chart's voters by their DNS names."""
     spec = workload["spec"]["template"]["spec"]
     node = spec.get("initContainers", spec["containers"])[0]
     environment = [dict(one, value=one["value"].replace("0.0.0.0", address).replace("$(POD_IP)", address)) if "value" in one else one
                    for one in node["env"]]
-    pod = pod_of(machine, workload, founder, **commands)
+    pod = pod_of(workload, founder, **commands)
     node.update(env=[*environment, {"name": "AWS_EC2_METADATA_DISABLED", "value": "true"}], ports=[])
     pod["hostAliases"] = [{"ip": ip, "hostnames": [f"{name}.remora.default.svc", "remora.default.svc"]} for name, ip in VOTERS.items()]
     return pod
@@ -171,7 +169,7 @@ def test_three_voters_and_a_sidecar_use_a_bucket_the_hub_and_metrics(machine, fo
         values = ["voters.topologyKey=,zoneLabel=", "metrics.enabled=true", "hub.enabled=true", f"hub.port={hub_port}", f"hub.upstream={hub.url}",
                   "bucket.url=s3://bucket/volumes", f"bucket.region={server.region}", f"bucket.endpoint={server.url}"]
         for name, address in VOTERS.items():
-            pod = at_address(machine, chart.render(*values)["StatefulSet"], founder, address)
+            pod = at_address(chart.render(*values)["StatefulSet"], founder, address)
             pod["volumes"].append({"name": "data", "emptyDir": {}})
             # A secret needs a cluster, and a static pod's name has a suffix.
             given = {"POD_NAME": name, "AWS_ACCESS_KEY_ID": buckets.KEY_ID, "AWS_SECRET_ACCESS_KEY": buckets.SECRET}
@@ -181,14 +179,14 @@ def test_three_voters_and_a_sidecar_use_a_bucket_the_hub_and_metrics(machine, fo
             nodes.wait_for(lambda: machine.logs(name, "remora"), lambda: machine.container(name, "remora").get("ready"))
 
         def on_voter(*words):
-            socket = f"/proc/{machine.pid('remora-0', 'remora')}/root/run/remora/remora.sock"
+            socket = f"{machine.process('remora-0', 'remora')}/root/run/remora/remora.sock"
             result = nodes.run(*words, socket_path=socket)
             assert result.returncode == 0, result.stderr
             return result.stdout
 
         on_voter("volume", "create", "runs")
         train = "set -e; seq 500000 >/volumes/runs/shard; remora commit /volumes/runs; echo $HF_ENDPOINT; trap exit TERM; sleep infinity & wait"
-        pods.enter_context(machine.run("job", at_address(machine, chart.render(*values)["Job"], founder, "127.0.2.4", trainer=train)))
+        pods.enter_context(machine.run("job", at_address(chart.render(*values)["Job"], founder, "127.0.2.4", trainer=train)))
         nodes.wait_for(tell(machine, "job"), lambda: f"http://127.0.0.1:{hub_port}" in machine.logs("job", "trainer"))
         shard = on_voter("cat", "runs", "/shard")
         assert shard.split() == [b"%d" % (i + 1) for i in range(500000)]

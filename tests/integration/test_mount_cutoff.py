@@ -27,6 +27,20 @@ print("saving", flush=True)
 sys.stdin.read()
 """
 
+# It removes a checkpoint while two binary files are open, of which neither is a save.
+RECORDER = rf"""
+import os, sys, time
+top = sys.argv[1]
+events = os.open(top + "/events", os.O_WRONLY | os.O_CREAT)
+os.write(events, {GOOD!r})
+time.sleep({PAUSE_S + 0.1})
+os.write(events, {GOOD!r})
+os.write(os.open(top + "/synced", os.O_WRONLY | os.O_CREAT | os.O_DSYNC), {GOOD!r})
+os.unlink(top + "/ck-2")
+print("saving", flush=True)
+sys.stdin.read()
+"""
+
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse and root")
 class Cutoff(unittest.TestCase):
@@ -42,8 +56,8 @@ class Cutoff(unittest.TestCase):
         for path in "/ck-1/shard", "/ck-2":
             self.node.cli("put", "v", "-", path, input=GOOD)
 
-    def begin_save(self, top: str, *runner: str) -> None:
-        command = [*runner, sys.executable, "-c", ROTATION, top]
+    def begin_save(self, top: str, *runner: str, program: str = ROTATION) -> None:
+        command = [*runner, sys.executable, "-c", program, top]
         job = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         self.assertEqual(job.stdout.readline(), b"saving\n")
 
@@ -83,6 +97,14 @@ class Cutoff(unittest.TestCase):
         self.assertEqual(self.node.stop(), 0)
         self.assert_save_is_set_aside()
         self.assert_old_checkpoints_stay()
+
+    def test_a_binary_log_and_a_synced_file_are_committed_with_the_removals(self) -> None:
+        self.start()
+        self.begin_save(self.enterContext(mounted(self.node, "v")), program=RECORDER)
+
+        self.assertEqual(self.node.stop(), 0)
+        self.assertEqual(self.names(), ["ck-1", "events", "synced"])
+        self.assertEqual(self.published("events", "synced"), 3 * GOOD)
 
     def test_a_shared_mount_sets_the_save_aside(self) -> None:
         self.start()

@@ -124,6 +124,25 @@ static void an_open_lock_file_or_an_old_binary_log_delays_no_removal(void **stat
     assert_false(mount_save_delays_removals(&growing, DAY_MS));
 }
 
+static void a_new_binary_file_is_incomplete_unless_it_grows_slowly(void **state)
+{
+    const uint64_t first_ms = START_MS + 2 * MOUNT_SAVE_PAUSE_MS;
+    const uint64_t later_ms = first_ms + MOUNT_SAVE_PAUSE_MS;
+    struct mount_save save = begin(MOUNT_SAVE_NEW);
+    (void)state;
+
+    write_binary(&save, 100, first_ms);
+    write_binary(&save, 100, later_ms - 1);
+    assert_true(mount_save_is_incomplete(&save, later_ms));
+
+    mount_save_publish(&save);
+    write_binary(&save, MIB - 1 - save.end, later_ms);
+    assert_false(mount_save_is_incomplete(&save, later_ms));
+
+    write_binary(&save, 1, later_ms);
+    assert_true(mount_save_is_incomplete(&save, later_ms));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -133,6 +152,7 @@ int main(void)
         cmocka_unit_test(a_new_file_has_its_grace_until_a_pause_or_for_a_minute),
         cmocka_unit_test(a_large_new_file_is_stored_again_once_a_minute_at_most),
         cmocka_unit_test(an_open_lock_file_or_an_old_binary_log_delays_no_removal),
+        cmocka_unit_test(a_new_binary_file_is_incomplete_unless_it_grows_slowly),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

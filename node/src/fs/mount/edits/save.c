@@ -47,6 +47,8 @@ void mount_save_write(struct mount_save *save, const char *data, uint64_t n, uin
     if (save->kind == MOUNT_SAVE_IN_PLACE)
         return;
 
+    if (save->first_ms == 0)
+        save->first_ms = now_ms;
     if (save->grace_ms == 0)
         save->grace_ms = now_ms;
 
@@ -134,9 +136,18 @@ bool mount_save_delays_removals(const struct mount_save *save, uint64_t now_ms)
            now_ms < save->began_ms + REPLICA_VIEW_REMOVALS_WAIT_MS;
 }
 
+/* A save writes as fast as it can, whereas a program adds its events or metrics as they occur. */
+static bool grows_slowly(const struct mount_save *save)
+{
+    return save->end < YOUNG_LOG_MAX && save->written_ms >= save->first_ms + MOUNT_SAVE_PAUSE_MS;
+}
+
 /* Text may be a log that is still too young to be recognized. */
 bool mount_save_is_incomplete(const struct mount_save *save, uint64_t now_ms)
 {
     const bool is_text = save->end > 0 && !save->is_binary;
-    return save->kind == MOUNT_SAVE_NEW && !is_text && mount_save_delays_removals(save, now_ms);
+    if (save->kind != MOUNT_SAVE_NEW || is_text || grows_slowly(save))
+        return false;
+
+    return mount_save_delays_removals(save, now_ms);
 }

@@ -28,6 +28,7 @@ enum mount_save_kind { MOUNT_SAVE_IN_PLACE, MOUNT_SAVE_NEW, MOUNT_SAVE_REWRITE }
 /* It is zero while the file has no writers. Times are monotonic, and never 0. */
 struct mount_save {
     uint64_t began_ms;   /* the truncation or creation */
+    uint64_t first_ms;   /* the first write since began_ms; 0: there is none */
     uint64_t grace_ms;   /* the first write that no commit has taken; 0: there is none */
     uint64_t written_ms; /* the last write without O_APPEND; 0: there is none */
     uint64_t end;        /* of the highest write since began_ms */

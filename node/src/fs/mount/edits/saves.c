@@ -385,6 +385,10 @@ void mount_saves_note_write(const struct mount_change *change, const struct fuse
     if (was_rewrite)
         note_handle(save, info->fh, change->is_writeback);
 
+    /* No FSYNC follows such a write, but its data must stay under the new file's name all the same. */
+    if (change->syncs && save->kind == MOUNT_SAVE_NEW)
+        mount_save_end(save);
+
     if (info->flags & O_APPEND)
         mount_save_append(save);
     else if (change->inode->writers > 0)

@@ -132,12 +132,22 @@ static int withhold_file(struct pass *pass, struct replica_path path)
 
 /* Removals */
 
+/* A version in the commit in flight has no stamp yet. */
+static bool has_version_beneath(const struct view_change *change)
+{
+    const uint64_t generation = change->newest.base_generation;
+
+    if (generation != 0 && view_record_is_frozen(change->view, generation))
+        return true;
+    return !replica_stamp_is_zero(&change->base);
+}
+
 /* The old name of a renamed file is no such removal, because a rename must appear at once. Neither is a
  * journal, which SQLite would apply to the newer database. */
 static bool is_removal(const struct view_change *change)
 {
     return change->newest.wait == VIEW_WAIT_REMOVAL && view_select_is_movable(change) &&
-           !replica_stamp_is_zero(&change->base) && replica_journal_database_size(change->name.path) == 0;
+           has_version_beneath(change) && replica_journal_database_size(change->name.path) == 0;
 }
 
 /* A name that outlived its directory would bring that back. So each directory above must stay, or wait as well. */

@@ -256,6 +256,24 @@ static void a_removal_goes_with_its_renamed_directory(void **state)
     finish("run/model", "save 1*1");
 }
 
+static void an_interrupted_save_keeps_a_removed_file_whose_commit_is_in_flight(void **state)
+{
+    const struct replica_path_set no_files = {0};
+    uint64_t removals_n;
+
+    assert_int_equal(put(*state, test.view, "run/ck-1", "complete"), 0);
+    assert_int_equal(freeze(*state, test.view), 0);
+    assert_int_equal(remove_at(*state, test.view, "run/ck-1"), 0);
+
+    const int rv = replica_view_unfinished_interrupt(test.view, &no_files, &test.fixture->log, &removals_n);
+    assert_int_equal(done(*state, rv), 0);
+    assert_int_equal(removals_n, 1);
+
+    publish(*state, test.view);
+    assert_int_equal(replica_view_info(test.view)->dirty, 0);
+    assert_string_equal(published("run/ck-1"), "complete*1");
+}
+
 #define TEST_OF_VIEW(name) cmocka_unit_test_setup_teardown(name, begin, teardown)
 
 int main(void)
@@ -271,6 +289,7 @@ int main(void)
         TEST_OF_VIEW(removals_wait_for_a_bounded_time),
         TEST_OF_VIEW(a_rename_does_not_wait),
         TEST_OF_VIEW(a_removal_goes_with_its_renamed_directory),
+        TEST_OF_VIEW(an_interrupted_save_keeps_a_removed_file_whose_commit_is_in_flight),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -89,6 +89,14 @@ class Shutdown(unittest.TestCase):
         self.wait_for_checkpoint("last")
         self.assertNotIn("quorum", self.spot.sh("remora down"))
 
+    def test_a_sighup_that_overtakes_the_sigterm_reloads_no_keys(self) -> None:
+        reloads = f"grep -c 'key file was reloaded' {self.node['log']} || true"
+        before = self.spot.sh(reloads)
+
+        self.spot.sh(f"for name in STOP TERM HUP CONT; do kill -$name {self.node['pid']}; done")
+        self.wait_for_log("stopped")
+        self.assertEqual(self.spot.sh(reloads), before)
+
     def test_up_replaces_a_node_that_waits_and_the_timeout_ends_the_wait(self) -> None:
         self.spot.sh(f"remora mount runs m; kill {self.node['pid']}")
         self.wait_for_log("shutdown_grace")

@@ -225,6 +225,16 @@ static bool is_machine_shutdown(const struct signalfd_siginfo *info)
     return node_log_file_is_from_up() && info->ssi_signo == SIGTERM && info->ssi_code != SI_QUEUE;
 }
 
+/* A signalfd delivers pending signals by number, so a SIGHUP can overtake the SIGTERM before it. */
+static bool has_received_sigterm(void)
+{
+    sigset_t pending;
+
+    if (node_grace_has_begun())
+        return true;
+    return sigpending(&pending) == 0 && sigismember(&pending, SIGTERM) == 1;
+}
+
 static void on_signal(void *context, uint32_t events)
 {
     struct node *node = context;
@@ -238,7 +248,7 @@ static void on_signal(void *context, uint32_t events)
         return;
     }
     /* systemd sends SIGHUP after SIGTERM, and reloading the keys would cut the links during a commit. */
-    if (info.ssi_signo == SIGHUP && node_grace_has_begun())
+    if (info.ssi_signo == SIGHUP && node_log_file_is_from_up() && has_received_sigterm())
         return;
 
     if (info.ssi_signo == SIGHUP) {

@@ -244,7 +244,7 @@ static void find_unnamed(struct node *node)
 void node_drafts_look(struct node *node)
 {
     struct unnamed *unnamed = node->unnamed;
-    if (node->failed != 0)
+    if (node->failed != 0 || node->ending)
         return;
     if (unnamed != NULL && unnamed->batch <= node->synced) {
         node->unnamed = NULL;

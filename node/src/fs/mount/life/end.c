@@ -350,6 +350,12 @@ static void leave_to_next(struct node_mount *mount, bool is_in_process)
                  mount->path);
 }
 
+/* Such a mount is LEAVING, but no worker has been told to detach it yet. */
+static bool awaits_releases(const struct node_mount *mount)
+{
+    return mount->shared_locks != NULL && mount->shared_locks->unmount.timer != NULL && !mount->has_ended;
+}
+
 /* A node that could not start, or that stops for a fatal error, also leaves its mounts to the next one. */
 void node_mounts_stop(struct node_mounts *mounts)
 {
@@ -359,6 +365,8 @@ void node_mounts_stop(struct node_mounts *mounts)
     REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         if (mount->state == MOUNT_OPENING) /* a worker may be at it; node_mounts_destroy ends it */
             continue;
+
+        const bool must_detach = (mount->state == MOUNT_LIVE && !is_followed) || awaits_releases(mount);
         mount_follow_stop(mount);
         mount_grow_stop(mount);
         if (mount->state == MOUNT_LIVE && is_followed)
@@ -366,7 +374,7 @@ void node_mounts_stop(struct node_mounts *mounts)
         mount_session_end(mount);
         mount_shared_revalidate_stop(mount);
         mount_shared_locks_holder_close(mount);
-        if (mount->state == MOUNT_LIVE && mount->options.fd < 0 && !is_followed)
+        if (must_detach && mount->options.fd < 0)
             (void)mount_point_detach(mount->path, true);
     }
     mount_shared_locks_holder_tick(mounts);

@@ -1,5 +1,6 @@
-/* A survey asks all members for their reports, and then the seats for their records of readers. A seat records a node before it
- * serves it, so after a seat has confirmed, its records include every node to which it has ever given the purged data. */
+/* A survey asks all members for their reports, and then the seats for their records of readers. A seat
+ * records a node before it serves it, so after a seat has confirmed, its records include every node to which
+ * it has ever given the purged data. */
 #include "retention/survey.h"
 
 #include "cluster/control/control.h"
@@ -80,7 +81,8 @@ static struct gossip_survey_report own_report(const struct survey_responder *res
     return report;
 }
 
-/* A node whose credential excludes the volume does not know its name, and still has to say that it has no replica. */
+/* A node whose credential excludes the volume does not know its name, and still has to say that it has no
+ * replica. */
 static bool may_ask(const struct gossip_retention *retention, const struct gossip_principal *from,
                     const struct replica_id *volume)
 {

@@ -1,11 +1,12 @@
-/* A *series* is the large files of one directory, such as the shards of a model. Three ways of reading it are recognized:
+/* A *series* is the large files of one directory, such as the shards of a model. Three ways of reading it are
+ * recognized:
  *
- *   headers    the first chunk of one file after the other     the first chunks of the next files are prefetched
+ *   headers    the first chunk of one file after the other     the next files' first chunks are prefetched
  *   in order   most of a file, and then the next one           as many further files as were read
  *   scattered  long ranges of several files, back and forth    all files whose names have the same pattern
  *
- * A reader of one file, of every n-th file, of columns or of short records matches none of them. A file that is
- * wanted waits until the budget (gossip/budget.h) has credit. */
+ * A reader of one file, of every n-th file, of columns or of short records matches none of them. A file that
+ * is wanted waits until the budget (gossip/budget.h) has credit. */
 #include "transfer/swarm_series.h"
 
 #include "replica/number.h"
@@ -25,7 +26,8 @@
 #define HEAD_START_CHUNKS SWARM_AHEAD_MAX
 /* Reads through a descriptor are not seen, so the files ahead of a reader are given up late. */
 #define IDLE_MS 30000
-/* Scattered reads must have entered so many files, or one less after their headers, and have covered one part in so many of the data. */
+/* Scattered reads must have entered so many files, or one less after their headers, and have covered one part
+ * in so many of the data. */
 #define ENTERED_MIN  3
 #define COVERED_PART 1024
 /* Their ranges must average more than this. The kernel reads a whole mebibyte for a single page fault. */
@@ -109,8 +111,9 @@ static bool has_read_up_to(const struct gossip_swarm *swarm, const struct swarm_
     return series->current < at;
 }
 
-/* The files take at most half of the cache, so that they are not evicted before they are read. Among other readers,
- * the rarest chunks come first and the files are completed together, so the window has to grow faster. */
+/* The files take at most half of the cache, so that they are not evicted before they are read. Among other
+ * readers, the rarest chunks come first and the files are completed together, so the window has to grow
+ * faster. */
 static void want_ahead(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
 {
     const size_t ahead = series->has_company ? 2 * series->passed : series->passed;
@@ -129,7 +132,8 @@ static bool is_next_header(const struct swarm_series *series, size_t at)
            (at == series->current + 1 || series->files[at - 1].wanted != WANTED_NOT);
 }
 
-/* A swarm takes long to run empty and to fill again, so the window of the first file reaches a little into the second. */
+/* A swarm takes long to run empty and to fill again, so the window of the first file reaches a little into
+ * the second. */
 static void look_past_end(const struct gossip_swarm *swarm, struct swarm_series *series, size_t at)
 {
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &series->files[at].sibling.content);
@@ -143,8 +147,8 @@ static void look_past_end(const struct gossip_swarm *swarm, struct swarm_series 
         want(series, at + 1, WANTED_START);
 }
 
-/* One short file has too few chunks to keep several importers busy. The guess is made only once for a series, so that readers
- * of every n-th file lose little. */
+/* One short file has too few chunks to keep several importers busy. The guess is made only once for a series,
+ * so that readers of every n-th file lose little. */
 static void give_head_start(const struct gossip_swarm *swarm, struct swarm_series *series)
 {
     const struct file *first = &series->files[series->current];

@@ -236,7 +236,8 @@ static bool is_store_failure(int code)
     return code == REPLICA_E_CORRUPT || code == REPLICA_E_IO || code == REPLICA_E_NOMEM;
 }
 
-/* Files that the view refuses to move, as it does until a lost snapshot is replaced, join those that the commit withholds. */
+/* Files that the view refuses to move, as it does until a lost snapshot is replaced, join those that the
+ * commit withholds. */
 static int set_aside_abandoned(struct replica_view *view, struct replica_view_writers *writers,
                                uint64_t time_ms, struct replica_kv_batch *log)
 {

@@ -1,7 +1,8 @@
-/* Leaves the files that are being saved, and the removals beside them, out of a commit (replica/view_unfinished.h).
+/* Leaves the files that are being saved, and the removals beside them, out of a commit
+ * (replica/view_unfinished.h).
  *
- * A first pass only counts these records, so that a file that stays open for days costs no write while nothing else changes.
- * A second pass moves them into a new generation. */
+ * A first pass only counts these records, so that a file that stays open for days costs no write while
+ * nothing else changes. A second pass moves them into a new generation. */
 #include "view/view_select.h"
 #include "view/view_unfinished.h"
 
@@ -22,7 +23,8 @@ struct pass {
     bool is_blocked; /* An unfinished file cannot be separated from the other changes, so all must wait. */
 };
 
-/* Reads the dirty records of a target. Errors: NOTFOUND (it has none). The caller closes the change in any case. */
+/* Reads the dirty records of a target. Errors: NOTFOUND (it has none). The caller closes the change in any
+ * case. */
 static int open_change(const struct pass *pass, const struct replica_target_name *name,
                        struct view_change *change)
 {
@@ -150,7 +152,8 @@ static bool is_removal(const struct view_change *change)
            has_version_beneath(change) && replica_journal_database_size(change->name.path) == 0;
 }
 
-/* A name that outlived its directory would bring that back. So each directory above must stay, or wait as well. */
+/* A name that outlived its directory would bring that back. So each directory above must stay, or wait as
+ * well. */
 static int check_directories(const struct pass *pass, struct replica_path path, bool *ret_stay)
 {
     int rv = 0;

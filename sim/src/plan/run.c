@@ -1,4 +1,5 @@
-/* The steps of a plan at their times, between an undisturbed beginning and an end in which all must be well. */
+/* The steps of a plan at their times, between an undisturbed beginning and an end in which all must be
+ * well. */
 #include "plan/atlas.h"
 #include "plan/inside.h"
 

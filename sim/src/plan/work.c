@@ -470,7 +470,8 @@ static bool is_of_use(struct run *run, size_t node, const struct replica_id *oth
     return world_failure(run->world) == NULL;
 }
 
-/* A newcomer's view becomes whole, or needs a reload because its snapshot has expired. Its tag may be gone by then. */
+/* A newcomer's view becomes whole, or needs a reload because its snapshot has expired. Its tag may be gone by
+ * then. */
 static void complete_view(struct run *run, size_t node, size_t at)
 {
     const uint64_t until_ms = world_now(run->world) + USE_MS;

@@ -1,4 +1,5 @@
-/* The start and the end of drafts. replica/recovery.h decides which drafts a start keeps; this file logs the others.
+/* The start and the end of drafts. replica/recovery.h decides which drafts a start keeps; this file logs the
+ * others.
  *
  * A draft ends when nothing names it any more: it became a content, or was removed or replaced, or its view
  * was closed. Its file stays until that is durable, for after a loss of power the old names may be back.

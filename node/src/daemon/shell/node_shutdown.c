@@ -15,8 +15,8 @@
  * The order matters: only once a mount is gone has the kernel sent all that programs wrote there, and a
  * commit needs the other nodes. A second signal ends the process at once.
  *
- * With --keep-mounts, SIGTERM leaves the mounts to the next node. They are served until the loop stops, and get a
- * last background commit. What programs write after that is for the next node to commit.
+ * With --keep-mounts, SIGTERM leaves the mounts to the next node. They are served until the loop stops, and
+ * get a last background commit. What programs write after that is for the next node to commit.
  *
  * The node of `remora up` does that only for the SIGTERM of a restart. Any other SIGTERM begins a grace
  * period (node_grace.h), after which the node unmounts, because no next node will come. */

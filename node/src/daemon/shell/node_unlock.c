@@ -12,7 +12,8 @@
 #define LOCK_TRIES    10
 #define LOCK_RETRY_MS 100
 
-/* A core dump would put keys, names and data on another disk. Unlike RLIMIT_CORE, this filter also binds crash handlers. */
+/* A core dump would put keys, names and data on another disk. Unlike RLIMIT_CORE, this filter also binds
+ * crash handlers. */
 void node_unlock_restrict_core_dumps(void)
 {
     static bool is_restricted; /* The filter belongs to the process, so it outlasts a node. */

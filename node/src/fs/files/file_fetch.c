@@ -8,7 +8,7 @@
  *   ASKING ─bytes are here─▸ done
  *     │ ▴          └─touched, or not whole for a descriptor─▸ VERIFYING ─▸ ASKING
  *     ▾ │
- *    WAITING for space or holders                              └─no space for the copy─▸ MAKING_SPACE ─▸ ASKING
+ *    WAITING for space or holders                              └─no space to copy─▸ MAKING_SPACE ─▸ ASKING
  *
  * The read of a program is first offered to the leaves (file_scattered.h).
  *
@@ -190,8 +190,8 @@ static void wanted(const struct node_file_fetching *fetching, uint64_t length, u
     *ret_count = (uint32_t)((end + REPLICA_CHUNK_SIZE - 1) / REPLICA_CHUNK_SIZE) - *ret_first;
 }
 
-/* The hold begins before the chunks arrive, so that the first ones are not evicted for the last. Without memory for it, the
- * caller may find them missing and fetches again. */
+/* The hold begins before the chunks arrive, so that the first ones are not evicted for the last. Without
+ * memory for it, the caller may find them missing and fetches again. */
 static void hold(const struct node_file_fetch *fetch, uint32_t first, uint32_t count)
 {
     struct node_file_fetching *fetching = fetch->fetching;
@@ -352,8 +352,8 @@ static bool is_missing(const struct node_file_fetch *fetch, uint32_t chunk)
                                  (struct replica_piece){REPLICA_PIECE_CHUNK, chunk});
 }
 
-/* Returns whether a chunk of the range is missing. For a draft, shrinks the range to the missing chunks: the draft may
- * have replaced the others. */
+/* Returns whether a chunk of the range is missing. For a draft, shrinks the range to the missing chunks: the
+ * draft may have replaced the others. */
 static bool find_missing(const struct node_file_fetch *fetch, uint32_t *first, uint32_t *count)
 {
     uint32_t low = *first, end = *first + *count;
@@ -488,7 +488,8 @@ static void make_space(struct node_file_fetch *fetch, uint64_t disk_bytes, uint6
         finish(fetch, REPLICA_E_NOSPACE);
 }
 
-/* A cache needs no capacity for the copy, but must be within its size. Asking for one byte evicts any excess. */
+/* A cache needs no capacity for the copy, but must be within its size. Asking for one byte evicts any
+ * excess. */
 static void make_space_to_gather(struct node_file_fetch *fetch)
 {
     const struct node_files *files = fetch->file->files;

@@ -410,8 +410,8 @@ static bool on_close_client_files(void *api)
     return api_job_cancel_reading(api);
 }
 
-/* Programs that come from now on find no socket until the next node has made one, and wait for it. Clients take
- * a refusal with NOSPACE as the sign to repeat their reads there. */
+/* Programs that come from now on find no socket until the next node has made one, and wait for it. Clients
+ * take a refusal with NOSPACE as the sign to repeat their reads there. */
 static void on_reopening(void *api, int code)
 {
     if (code == REPLICA_E_NOSPACE)

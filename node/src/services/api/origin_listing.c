@@ -1,7 +1,8 @@
-/* One run of gossip/refresh.h, as a call that a voter makes for itself: it lists the origin, and commits the difference.
+/* One run of gossip/refresh.h, as a call that a voter makes for itself: it lists the origin, and commits the
+ * difference.
  *
- * The marker is read before the first key, and each commit requires that no other voter has changed it. So an older listing
- * never replaces a newer one, and two listings never mix. */
+ * The marker is read before the first key, and each commit requires that no other voter has changed it. So an
+ * older listing never replaces a newer one, and two listings never mix. */
 #include "backends/origin/lister.h"
 #include "gossip/origin_name.h"
 #include "gossip/purge.h"
@@ -120,7 +121,8 @@ static void commit_parts(struct api_call *call)
     }
 }
 
-/* An empty volume would hide a mistake in its URL, and would capture that URL from a volume with a shorter prefix. */
+/* An empty volume would hide a mistake in its URL, and would capture that URL from a volume with a shorter
+ * prefix. */
 static int check_first_listing(struct listing *listing, const struct gossip_volume *volume)
 {
     const struct gossip_origin *origin = &volume->origin;

@@ -1,4 +1,5 @@
-/* volume.purge_status: which nodes have carried out all purges of a volume, and whether its bucket is clean. */
+/* volume.purge_status: which nodes have carried out all purges of a volume, and whether its bucket is
+ * clean. */
 #include "services/api/methods.h"
 
 #include "gossip/purge.h"

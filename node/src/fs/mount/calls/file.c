@@ -1,5 +1,5 @@
-/* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever is
- * reloaded, removed or renamed. */
+/* Open files: reading them. One node_file for each inode that anybody has open; it keeps its version whatever
+ * is reloaded, removed or renamed. */
 #include "fs/files/file_lease.h"
 #include "fs/files/file_scattered.h"
 #include "fs/files/file_source.h"
@@ -34,13 +34,13 @@
 #include <time.h>
 #include <unistd.h>
 
-/* A draft that became a content while its name was looked up is to be looked up again; the picture that tells it
- * is at most a step of the loop away. */
+/* A draft that became a content while its name was looked up is to be looked up again; the picture that tells
+ * it is at most a step of the loop away. */
 #define ATTEMPTS_MAX 100
 #define ATTEMPT_US   1000
 
-/* A read-only view does not change within a term, so a file needs only one lookup in each. The first open in each picture
- * still makes one, to notice a failure of the whole view, such as a lost snapshot. */
+/* A read-only view does not change within a term, so a file needs only one lookup in each. The first open in
+ * each picture still makes one, to notice a failure of the whole view, such as a lost snapshot. */
 static bool recall_entry(struct mount_inodes *inodes, const struct mount_inode *inode, uint64_t term,
                          struct replica_entry *ret_entry)
 {
@@ -113,7 +113,8 @@ static void uncount_writer(struct mount_inodes *inodes, struct mount_inode *inod
     mount_direct_reset(inode);
 }
 
-/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked up). */
+/* file: taken; it has that blob. Errors: AGAIN (the file of a shared mount has changed since it was looked
+ * up). */
 static int open_first(struct node_mount *mount, struct mount_inode *inode, struct node_file *file,
                       const struct replica_blob *blob, bool writer)
 {
@@ -311,7 +312,8 @@ static void on_truncated(struct mount_change *change, int code)
     reply_open(change->req, change->inode, &change->info, 0, code);
 }
 
-/* Only a shared mount gets O_TRUNC here. It could not tell a SETATTR of open(2) from one of truncate(2), which it must commit. */
+/* Only a shared mount gets O_TRUNC here. It could not tell a SETATTR of open(2) from one of truncate(2),
+ * which it must commit. */
 static void truncate_opened(fuse_req_t req, struct mount_inode *inode, const struct fuse_file_info *info)
 {
     struct mount_change change = {.mount = fuse_req_userdata(req),
@@ -346,7 +348,8 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
     struct node_mount *mount = fuse_req_userdata(req);
     struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
     int rv = inode == NULL ? REPLICA_E_STALE : 0;
-    /* Whoever mounted it may have made it writable since, and what the kernel reads itself it would write, too. */
+    /* Whoever mounted it may have made it writable since, and what the kernel reads itself it would write,
+     * too. */
     if (mount->options.read_only && mount_file_may_write(info))
         rv = REPLICA_E_READONLY;
     if (rv == 0)
@@ -382,8 +385,8 @@ void mount_file_on_release(fuse_req_t req, fuse_ino_t number, struct fuse_file_i
     fuse_reply_err(req, 0);
 }
 
-/* Reading. An answer that is shorter than what was asked for ends the file for the kernel, and whoever has mapped
- * it is killed: so it is all, up to the end, or an error. */
+/* Reading. An answer that is shorter than what was asked for ends the file for the kernel, and whoever has
+ * mapped it is killed: so it is all, up to the end, or an error. */
 
 struct reading {
     struct node_file_scattered_reading later; /* first */
@@ -394,7 +397,8 @@ struct reading {
     char data[];
 };
 
-/* The journal notes a request that cannot be resent, or that has been (requests.h), so its reply needs locks. */
+/* The journal notes a request that cannot be resent, or that has been (requests.h), so its reply needs
+ * locks. */
 static bool may_reply_mapped(const struct node_mount *mount)
 {
     return mount->can_resend && !mount_is_resent && !mount->options.verifies;

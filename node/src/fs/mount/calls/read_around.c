@@ -9,7 +9,8 @@
 /* So many reads of single pages are more than a scattered read needs of its declined window. */
 #define PAGE_READS_MAX 256
 
-/* A program waits for the read of a single folio, whose size is a power of two, and which is aligned to it. */
+/* A program waits for the read of a single folio, whose size is a power of two, and which is aligned to
+ * it. */
 static bool may_be_one_folio(size_t size, uint64_t offset)
 {
     uint64_t folio_size = 1;

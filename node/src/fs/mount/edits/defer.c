@@ -1,8 +1,9 @@
 /* Decides what a commit that no program has asked for may take of a mount's open files (save.h).
  *
- * Files that are being saved are withheld, and the others are committed. A file that is written in place cannot be left out,
- * because it is only consistent with the other files of the same instant. So the whole background commit waits for its writer,
- * but only once and for a limited time. It waits for new files in the same way, because they often belong together. */
+ * Files that are being saved are withheld, and the others are committed. A file that is written in place
+ * cannot be left out, because it is only consistent with the other files of the same instant. So the whole
+ * background commit waits for its writer, but only once and for a limited time. It waits for new files in the
+ * same way, because they often belong together. */
 #include "fs/mount/edits/defer.h"
 
 #include "fs/mount/edits/saves.h"
@@ -40,7 +41,8 @@ static bool waits_for_writers(struct node_mount *mount, uint64_t now_ms)
     return is_busy && now_ms < saves->deferred_ms + MOUNT_SAVE_GRACE_MS;
 }
 
-/* It waits for one round at most, because a program may remove files all the time. A stopping node has no further round. */
+/* It waits for one round at most, because a program may remove files all the time. A stopping node has no
+ * further round. */
 static bool waits_for_successor(struct node_mount *mount, uint64_t now_ms)
 {
     struct mount_saves *saves = &mount->saves;
@@ -71,8 +73,8 @@ bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view
 
 /* Withholding files */
 
-/* The last commit of a mount gives no grace, because no later one is certain to come. A file that is open but unchanged is not
- * part of the commit, so its writer is still waited for later. */
+/* The last commit of a mount gives no grace, because no later one is certain to come. A file that is open but
+ * unchanged is not part of the commit, so its writer is still waited for later. */
 static bool decide_file(struct node_mount *mount, struct mount_inode *inode, enum replica_commit_cause cause,
                         struct replica_view_writers *writers)
 {

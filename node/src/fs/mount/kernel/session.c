@@ -32,16 +32,16 @@
 #include <sys/utsname.h>
 #include <unistd.h>
 
-/* Background requests (read-ahead, writeback, release) that the kernel may have outstanding. A read that waits for
- * another node occupies a slot, and while none is free, reads of cached files wait too. For a node without
- * CAP_SYS_ADMIN the kernel lowers both limits to fuse.max_user_bgreq and fuse.max_user_congthresh, by default 334
- * per GiB of RAM (process_init_limits in fs/fuse/inode.c). */
+/* Background requests (read-ahead, writeback, release) that the kernel may have outstanding. A read that
+ * waits for another node occupies a slot, and while none is free, reads of cached files wait too. For a node
+ * without CAP_SYS_ADMIN the kernel lowers both limits to fuse.max_user_bgreq and fuse.max_user_congthresh, by
+ * default 334 per GiB of RAM (process_init_limits in fs/fuse/inode.c). */
 #define BACKGROUND_MAX 2048
 /* Above this number the kernel skips read-ahead that no program waits for yet. */
 #define CONGESTION_THRESHOLD (BACKGROUND_MAX / 4 * 3)
 
-/* How long the node's own calls into the kernel are waited for: before a mount is left to the next node, while its programs
- * are answered; and at its end, while they are refused. */
+/* How long the node's own calls into the kernel are waited for: before a mount is left to the next node,
+ * while its programs are answered; and at its end, while they are refused. */
 #define VISITS_MS 5000
 /* The notifier outwaits the holder by this time, because the holder may be the one to unblock it. */
 #define NOTIFIER_MARGIN_S 60
@@ -99,9 +99,9 @@ static int complain(struct node_mount *mount, int code)
     return code;
 }
 
-/* What libfuse 3.14 does not know: parallel lookups in a directory; and FUSE_HANDLE_KILLPRIV_V2, by which the file
- * system takes away set-user-id and set-group-id bits when a file is written. Without it the kernel asks for an
- * extended attribute before each write. */
+/* What libfuse 3.14 does not know: parallel lookups in a directory; and FUSE_HANDLE_KILLPRIV_V2, by which the
+ * file system takes away set-user-id and set-group-id bits when a file is written. Without it the kernel asks
+ * for an extended attribute before each write. */
 
 _Thread_local bool mount_takes_privileges;
 _Thread_local uint64_t mount_request;
@@ -140,8 +140,8 @@ static void note_init(struct node_mount *mount, const struct fuse_buf *request)
     passthrough_offered(mount, &mount->saved.init.body);
 }
 
-/* Until a mount is LIVE, the loop neither invalidates its cache nor unmounts it, so programs must not use it yet. The
- * wait is limited in case the request comes from the worker that mounts it. */
+/* Until a mount is LIVE, the loop neither invalidates its cache nor unmounts it, so programs must not use it
+ * yet. The wait is limited in case the request comes from the worker that mounts it. */
 static void wait_until_live(const struct node_mount *mount)
 {
     for (unsigned i = 0; i < VISITS_MS && mount->is_opening && !mount->threads.stops; i++)
@@ -236,15 +236,17 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     connection->max_background = BACKGROUND_MAX;
     connection->congestion_threshold = CONGESTION_THRESHOLD;
     want(connection, FUSE_CAP_AUTO_INVAL_DATA, false); /* it drops a file's pages after each write */
-    /* Without this, the kernel drops the pages of a file whose size another node has changed. With this, it keeps the
-     * last page, whose rest it has zeroed (fuse_change_attributes), and a file that grows again would show those zeros. */
+    /* Without this, the kernel drops the pages of a file whose size another node has changed. With this, it
+     * keeps the last page, whose rest it has zeroed (fuse_change_attributes), and a file that grows again
+     * would show those zeros. */
     want(connection, FUSE_CAP_EXPLICIT_INVAL_DATA,
          !mount->options.shared && mount->options.follow == NODE_MOUNT_FOLLOW_OFF);
     want(connection, FUSE_CAP_CACHE_SYMLINKS, true);
     want(connection, FUSE_CAP_READDIRPLUS, !mount->options.shared);
     want(connection, FUSE_CAP_READDIRPLUS_AUTO, !mount->options.shared);
     want(connection, FUSE_CAP_ASYNC_READ, true);
-    /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old bytes. */
+    /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old
+     * bytes. */
     want(connection, FUSE_CAP_ASYNC_DIO, false);
     want(connection, FUSE_CAP_ATOMIC_O_TRUNC, mount->options.shared); /* Otherwise a SETATTR follows. */
     want(connection, FUSE_CAP_POSIX_LOCKS,
@@ -255,8 +257,8 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     want(connection, FUSE_CAP_DONT_MASK, true); /* a directory's list stands in for the umask */
 }
 
-/* libfuse 3.14.0 skips the first eight bytes of the name, unless a distribution has patched it. So the name and the value
- * are taken from the request itself. */
+/* libfuse 3.14.0 skips the first eight bytes of the name, unless a distribution has patched it. So the name
+ * and the value are taken from the request itself. */
 static void op_setxattr(fuse_req_t req, fuse_ino_t number, const char *name, const char *value, size_t n,
                         int flags)
 {
@@ -413,8 +415,8 @@ static bool connect_session(struct node_mount *mount, int fd)
            fuse_session_custom_io(mount->session, &IO, fuse_session_fd(mount->session)) == 0;
 }
 
-/* A descriptor that is mounted already is given to libfuse by its number. That is so for root, too: libfuse would keep
- * the path of each mount for ever, unless it unmounted it itself. */
+/* A descriptor that is mounted already is given to libfuse by its number. That is so for root, too: libfuse
+ * would keep the path of each mount for ever, unless it unmounted it itself. */
 static int attach(struct node_mount *mount)
 {
     int fd = mount->options.fd, rv = 0;
@@ -481,8 +483,9 @@ static void stop_threads(struct node_mount *mount)
         mounts_let_go(mount);
 }
 
-/* The node's own calls into the kernel. Each keeps the session's descriptor in use, so that closing it would not end them;
- * and the node's end waits for the workers that make them. So they have to return while there are threads that answer. */
+/* The node's own calls into the kernel. Each keeps the session's descriptor in use, so that closing it would
+ * not end them; and the node's end waits for the workers that make them. So they have to return while there
+ * are threads that answer. */
 
 bool mount_session_enter(struct node_mount *mount)
 {
@@ -561,7 +564,8 @@ static int recover_requests(struct node_mount *mount)
     return 0;
 }
 
-/* libfuse needs to see INIT. The kernel ignores the answer, unless the last node died before it could give one. */
+/* libfuse needs to see INIT. The kernel ignores the answer, unless the last node died before it could give
+ * one. */
 int mount_session_resume(struct node_mount *mount)
 {
     int rv;

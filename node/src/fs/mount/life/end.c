@@ -3,9 +3,10 @@
  *   OPENING ──begun──▸ LIVE ──leave──▸ LEAVING ──detached──▸ DETACHED ──mount_end_noticed──▸ GONE
  *                       └──mount_end_noticed: somebody else has unmounted it──▸ GONE
  *
- * In OPENING and LEAVING a worker may be at its session, and nobody else ends that. A DETACHED one has no path any more; it
- * ends when its last file is closed, or when its path is mounted again: then it is LEAVING once more, until the
- * next one has ended its session (take_former in begin.c). One that is GONE is in no list; late answers may hold it.
+ * In OPENING and LEAVING a worker may be at its session, and nobody else ends that. A DETACHED one has no
+ * path any more; it ends when its last file is closed, or when its path is mounted again: then it is LEAVING
+ * once more, until the next one has ended its session (take_former in begin.c). One that is GONE is in no
+ * list; late answers may hold it.
  *
  * A view that no mount shows and that holds nothing is closed (mounts.c). */
 #include "fs/mount/calls/opened.h"
@@ -89,13 +90,15 @@ static void on_last_commit(void *context, int code, const uint8_t *result, size_
     mounts_let_go(mount);
 }
 
-/* The changes of a failed group commit or conditional commit wait for an explicit commit. Their view cannot be released. */
+/* The changes of a failed group commit or conditional commit wait for an explicit commit. Their view cannot
+ * be released. */
 static bool is_withheld(const struct replica_view_info *info)
 {
     return (info->options.flags & REPLICA_VIEW_HELD) && (info->options.flags & REPLICA_VIEW_FRAGMENT);
 }
 
-/* The commit of a whole shared view takes every file. It can wait, because the closed files are committed already. */
+/* The commit of a whole shared view takes every file. It can wait, because the closed files are committed
+ * already. */
 static bool awaits_rewrite(struct node_mount *mount)
 {
     char path[REPLICA_PATH_MAX + 1];
@@ -164,7 +167,8 @@ void mount_end_noticed(struct node_mount *mount)
         finish(mount);
 }
 
-/* While files are open there it goes all the same, but without a path nobody can ask for their pages any more. */
+/* While files are open there it goes all the same, but without a path nobody can ask for their pages any
+ * more. */
 static void run_detach(struct node_job *job)
 {
     struct node_mount *mount = mounts_of_job(job);
@@ -295,7 +299,8 @@ static void on_left(void *context, int code, const char *message)
         mounts->left(mounts->left_context);
 }
 
-/* A file that was closed before the signal must not count as being written, which would skip the last commit (defer.c). */
+/* A file that was closed before the signal must not count as being written, which would skip the last commit
+ * (defer.c). */
 void node_mounts_keep(struct node_mounts *mounts)
 {
     mounts->keeps = true;
@@ -340,7 +345,8 @@ void node_mounts_write_back(struct node_mounts *mounts, void (*done)(void *conte
     on_written_back(mounts);
 }
 
-/* A mount that is meant for the next node is never unmounted, because programs would then write beneath it. */
+/* A mount that is meant for the next node is never unmounted, because programs would then write beneath
+ * it. */
 static void leave_to_next(struct node_mount *mount, bool is_in_process)
 {
     if (!(is_in_process || mount->has_holder) || !mount_carry(mount))

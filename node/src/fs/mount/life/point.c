@@ -150,7 +150,8 @@ bool mount_point_is_listed(const char *path)
     return found;
 }
 
-/* FUSE answers an empty mask without a request, and even to a caller that it does not allow into the mount. */
+/* FUSE answers an empty mask without a request, and even to a caller that it does not allow into the
+ * mount. */
 uint64_t mount_point_find_device(const char *path)
 {
     struct statx status;

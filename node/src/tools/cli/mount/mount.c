@@ -51,8 +51,8 @@ static int resolve(const char *written, char ret_path[PATH_MAX])
                                                                       : errno;
 }
 
-/* The attribute cannot be used here: reading it blocks if the node is stalled. gVisor reports every FUSE mount with the
- * type "fuse" and the source "none". */
+/* The attribute cannot be used here: reading it blocks if the node is stalled. gVisor reports every FUSE
+ * mount with the type "fuse" and the source "none". */
 static bool may_be_volume(const struct mntent *entry)
 {
     const char *source = entry->mnt_fsname;
@@ -209,7 +209,8 @@ static void remove_made(const char *directory, size_t made_n)
         path = dirname(path);
 }
 
-/* `remora run` takes options after a colon, but here they are a part of the directory's name, which scripts may rely on. */
+/* `remora run` takes options after a colon, but here they are a part of the directory's name, which scripts
+ * may rely on. */
 static void warn_of_option(const char *directory)
 {
     for (const char *colon = strchr(directory, ':'); colon != NULL; colon = strchr(colon + 1, ':')) {
@@ -461,8 +462,8 @@ static void note_listed_view(struct cli *cli, const char *path)
     cli_value_destroy(&list);
 }
 
-/* The view behind the path, so that it can be said whose majority the last commit waits for. Without it unmounting goes
- * on all the same. */
+/* The view behind the path, so that it can be said whose majority the last commit waits for. Without it
+ * unmounting goes on all the same. */
 static void note_view(struct cli *cli, const char *path)
 {
     char text[CLI_MESSAGE_MAX];
@@ -524,7 +525,8 @@ static int unmount(struct cli *cli, char path[PATH_MAX])
     return code == 0 && state == MOUNT_POINT_DEAD ? refuse_unmounting(path) : code;
 }
 
-/* After `--commit manual`, or if the cluster has lost the volume, the only copy of the changes is on this node. */
+/* After `--commit manual`, or if the cluster has lost the volume, the only copy of the changes is on this
+ * node. */
 static void tell_uncommitted(struct cli *cli, const char *path, bool failed)
 {
     struct cli_view_state state;

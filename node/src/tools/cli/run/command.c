@@ -37,12 +37,13 @@ bool command_place_is_inner(const struct command_place *places, size_t place)
     return false;
 }
 
-/* The channel between the two: a byte each way for each place, with the descriptor and the device on the way up.
- * A last byte from the parent starts the program. */
+/* The channel between the two: a byte each way for each place, with the descriptor and the device on the way
+ * up. A last byte from the parent starts the program. */
 
 enum { WORD_ALONE = 'a', WORD_SHARED = 's', WORD_PROCEED = 'p' };
 
-/* One word and a device, with room for one descriptor. It points into itself: it stays where it was prepared. */
+/* One word and a device, with room for one descriptor. It points into itself: it stays where it was
+ * prepared. */
 struct parcel {
     char word;
     uint64_t device;
@@ -129,7 +130,8 @@ static int mount_places(const struct command *command, int channel, bool is_alon
         if (code != 0)
             return code;
         code = send_mount(channel, fd, mount_point_find_device(place->path), is_alone);
-        /* Only the node and its holder may have it open: else calls would wait for ever once both are gone. */
+        /* Only the node and its holder may have it open: else calls would wait for ever once both are
+         * gone. */
         close(fd);
         if (code != 0 || !wait_for_parent(channel))
             return CLI_FAILED; /* the parent has said why */
@@ -241,9 +243,9 @@ static void serve_again(const struct command *command, pid_t program)
         command->has_served_again(command->context);
 }
 
-/* A witness would say the same of the next signal of that number, so another one takes its place. What the group was sent
- * until then is in *told, and the number itself is taken once more: to the child these were one signal, too, or it has
- * had both by itself. */
+/* A witness would say the same of the next signal of that number, so another one takes its place. What the
+ * group was sent until then is in *told, and the number itself is taken once more: to the child these were
+ * one signal, too, or it has had both by itself. */
 static void renew_witness(pid_t *witness, uint64_t *told, int number)
 {
     const struct timespec at_once = {0};
@@ -258,8 +260,8 @@ static void renew_witness(pid_t *witness, uint64_t *told, int number)
     } while (sigtimedwait(&same, NULL, &at_once) == number);
 }
 
-/* Waits for the child's end with `waited` signals blocked. What a terminal sends, or somebody to the whole group, the
- * child gets by itself. This function ends `witness`. */
+/* Waits for the child's end with `waited` signals blocked. What a terminal sends, or somebody to the whole
+ * group, the child gets by itself. This function ends `witness`. */
 static int wait_for(const struct command *command, pid_t child, pid_t witness, const sigset_t *waited)
 {
     const struct timespec second = {.tv_sec = 1};

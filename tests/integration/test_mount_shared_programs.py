@@ -5,7 +5,7 @@ that docs/reference/shared-mounts.md lists for its situation.
 A step is a few calls of one program. It ends with a barrier, which syncs the descriptors that they have written.
 REMORA_SEED=S is the first seed, and REMORA_SEEDS=N their number. A failure prints its seed and its calls.
 """
-# Labels: differential
+# Labels: differential hours
 import collections
 import contextlib
 import fcntl

@@ -66,8 +66,8 @@ static bool lacks_majority(const struct cli_value *volume, const char *name, cha
     return 2 * away >= n && away > 0;
 }
 
-/* The volume of the view that the call is about, for verbs that were given a directory in place of the volume. "": the
- * verb has no view yet, or one of its own, and then its words name the volume. */
+/* The volume of the view that the call is about, for verbs that were given a directory in place of the
+ * volume. "": the verb has no view yet, or one of its own, and then its words name the volume. */
 static void find_volume(const struct cli *cli, struct remora *remora, char ret_volume[CLI_VIEW_TEXT])
 {
     static const struct remora_view NONE;
@@ -78,8 +78,8 @@ static void find_volume(const struct cli *cli, struct remora *remora, char ret_v
         memcpy(ret_volume, state.volume, sizeof state.volume);
 }
 
-/* What a call waits for, by the node's own account; false: nothing that it knows of. about: the volume; "": those that
- * the verb's words name. */
+/* What a call waits for, by the node's own account; false: nothing that it knows of. about: the volume; "":
+ * those that the verb's words name. */
 static bool find_lack(const struct cli *cli, const char *about, const struct cli_value *status,
                       char *ret_text, size_t size)
 {

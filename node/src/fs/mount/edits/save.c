@@ -5,7 +5,8 @@
 #include <assert.h>
 
 #define SAMPLE_MAX 4096 /* bytes of each write that are examined, so that a large text costs little */
-/* Text that grows beyond this size within its first seconds is more likely an export than a log, and gets a grace. */
+/* Text that grows beyond this size within its first seconds is more likely an export than a log, and gets a
+ * grace. */
 #define YOUNG_LOG_MAX ((uint64_t)1 << 20)
 /* Each commit of an open file makes the node store it again. From this size on, a pause is not worth that. */
 #define LARGE_MIN ((uint64_t)16 << 20)
@@ -81,7 +82,8 @@ void mount_save_end(struct mount_save *save)
     save->kind = MOUNT_SAVE_IN_PLACE;
 }
 
-/* What remains of a rewrite has no complete version to protect, but should not be stored at each commit either. */
+/* What remains of a rewrite has no complete version to protect, but should not be stored at each commit
+ * either. */
 void mount_save_publish(struct mount_save *save)
 {
     if (save->kind == MOUNT_SAVE_REWRITE)
@@ -127,7 +129,8 @@ bool mount_save_is_busy(const struct mount_save *save, uint64_t now_ms)
     return save->kind == MOUNT_SAVE_IN_PLACE || (save->kind == MOUNT_SAVE_NEW && has_grace(save, now_ms));
 }
 
-/* A new file that stays empty is a lock file, and one that stays open for long is a log in a binary format. */
+/* A new file that stays empty is a lock file, and one that stays open for long is a log in a binary
+ * format. */
 bool mount_save_delays_removals(const struct mount_save *save, uint64_t now_ms)
 {
     if (mount_save_is_withheld(save, now_ms) && !save->is_published)

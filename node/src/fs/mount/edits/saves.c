@@ -203,8 +203,8 @@ static uint64_t hash_path(struct replica_path path)
     return replica_table_hash(0, path.text, path.size);
 }
 
-/* While the removal is uncommitted, the view itself knows what a new file replaces. This list covers the time after that. The
- * draft of a temporary file needs no entry. */
+/* While the removal is uncommitted, the view itself knows what a new file replaces. This list covers the time
+ * after that. The draft of a temporary file needs no entry. */
 void mount_saves_note_vacancy(struct node_mount *mount, struct replica_path path,
                               const struct replica_version *version)
 {
@@ -457,8 +457,8 @@ void mount_saves_flush(fuse_req_t req, struct mount_inode *inode, const struct f
         fuse_reply_err(req, 0);
 }
 
-/* Whether this descriptor was opened for writing, but has added nothing to a rewrite that goes on. It belongs to
- * another program, such as touch(1), or the rewriting program has opened the file twice. */
+/* Whether this descriptor was opened for writing, but has added nothing to a rewrite that goes on. It belongs
+ * to another program, such as touch(1), or the rewriting program has opened the file twice. */
 static bool is_bystander(const struct mount_handle *handle, struct node_mount *mount,
                          const struct mount_save *save, pid_t thread)
 {
@@ -472,8 +472,8 @@ static bool is_bystander(const struct mount_handle *handle, struct node_mount *m
     return closer == MOUNT_CLOSER_OTHER;
 }
 
-/* In doubt the close commits, because other nodes must see the file once it has returned. With several writers, it is unknown
- * whose handle this is. */
+/* In doubt the close commits, because other nodes must see the file once it has returned. With several
+ * writers, it is unknown whose handle this is. */
 bool mount_saves_note_shared_flush(fuse_req_t req, const struct mount_handle *handle)
 {
     struct mount_inode *inode = handle->inode;

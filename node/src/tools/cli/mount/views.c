@@ -116,7 +116,8 @@ int cli_views_discard(struct cli *cli)
     code = cli_confirm(cli, "Discard the uncommitted changes in", shown);
     if (code != 0)
         return code;
-    /* Without a quorum, the node commits a former mount again and again. Any other commit has a caller that waits. */
+    /* Without a quorum, the node commits a former mount again and again. Any other commit has a caller that
+     * waits. */
     const bool is_of_mount = strncmp(label, NODE_MOUNT_LABEL, strlen(NODE_MOUNT_LABEL)) == 0;
     error = cli_call_try(cli, "view.close",
                          FIELDS(field_id("view", cli->view.id), field_bool("cancel", is_of_mount)), NULL);

@@ -154,7 +154,8 @@ void advice_tell_left_to_node(const struct mount_words *words)
     offer("`remora discard` lists the changes that stay uncommitted");
 }
 
-/* A node that has stopped since cannot report what it has set aside, so the directories are found by the time in their names. */
+/* A node that has stopped since cannot report what it has set aside, so the directories are found by the time
+ * in their names. */
 void advice_tell_aside(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
                        uint64_t began_ms)
 {

@@ -1,4 +1,5 @@
-/* remora run: a program with volumes at the paths that it expects. Remora discard: what such a program left. */
+/* remora run: a program with volumes at the paths that it expects. Remora discard: what such a program
+ * left. */
 #include "client/client_message.h"
 #include "client/socket_path.h"
 #include "platform/config/mount_words.h"
@@ -294,8 +295,8 @@ static void wait_for_node(struct run *run)
 
 /* The end */
 
-/* How many paths of the view are changed and not committed. 0 or an exit code: a view that the node does not tell of
- * may hold changes, too. */
+/* How many paths of the view are changed and not committed. 0 or an exit code: a view that the node does not
+ * tell of may hold changes, too. */
 static int count_changes(struct run *run, const struct run_place *place, uint64_t *ret_changes)
 {
     struct cli_view_state state;
@@ -349,8 +350,8 @@ static int publish(struct run *run, const struct run_place *place)
     return cli_commit(run->cli, what, NULL);
 }
 
-/* Nobody has declared the files of a failed program complete, so their commit is not an explicit one. The unmount comes first,
- * because the program's children may still be rewriting files. */
+/* Nobody has declared the files of a failed program complete, so their commit is not an explicit one. The
+ * unmount comes first, because the program's children may still be rewriting files. */
 static int publish_after_failure(struct run *run, struct run_place *place)
 {
     unmount(run, place);
@@ -368,8 +369,8 @@ static int publish_changes(struct run *run, struct run_place *place, bool has_su
     return has_succeeded ? publish(run, place) : publish_after_failure(run, place);
 }
 
-/* A commit without changes publishes nothing, but it reports stores into a mapping that the node has refused. Its other
- * errors, as for a deleted volume, do not concern a program that has written nothing. */
+/* A commit without changes publishes nothing, but it reports stores into a mapping that the node has refused.
+ * Its other errors, as for a deleted volume, do not concern a program that has written nothing. */
 static int check_refusals(struct run *run, const struct run_place *place)
 {
     struct remora_commit nothing;
@@ -391,8 +392,8 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
         uint64_t changes = 0;
         const bool is_writable = place->is_open && mount_options_publishes(&place->words.options);
         int code = is_writable ? count_changes(run, place, &changes) : 0;
-        /* an error means that the node is gone, and then the program had no volumes in the end, or that it does
-         * not know the view: that is no success */
+        /* an error means that the node is gone, and then the program had no volumes in the end, or that it
+         * does not know the view: that is no success */
         has_succeeded = has_succeeded && code == 0;
         first = first == 0 ? code : first;
         if (changes > 0 && (has_succeeded || commits_automatically(place))) {

@@ -431,6 +431,22 @@ def model_move(before, source, target, options):
     return tree
 
 
+def copy_collides(before: dict[str, bytes | None], paths: list, options: dict) -> bool:
+    """Whether fsspec's `copy` would write different data to one path. Both references keep only the last."""
+    memory, arrivals = Memory(), collections.defaultdict(set)
+
+    def record(source: str, target: str, **_: object) -> None:
+        if memory.plain(source) in before:
+            arrivals[memory.plain(target)].add(before[memory.plain(source)])
+
+    memory.reset(before)
+    memory.fs.cp_file = record
+    with contextlib.suppress(FileNotFoundError):
+        method(memory, None, "copy", paths, options)
+
+    return any(len(data) > 1 for data in arrivals.values())
+
+
 def paths_of(call):
     for part in call:
         if isinstance(part, (list, tuple)):
@@ -461,6 +477,8 @@ def deviation(call, before, ours, local, memory):
         is_self_copy = isinstance(local.error, shutil.SameFileError) or local.error and "copied to itself" in str(ours.error)
         if name in ("copy", "cp_file") and isinstance(ours.error, remora.Invalid) and is_self_copy:
             return "a file is copied to itself"
+        if name == "copy" and isinstance(ours.error, remora.Invalid) and copy_collides(before, *call[2:]):
+            return "different files are copied to one path"
     return None
 
 

@@ -1,5 +1,5 @@
 """Voters with less space than their volume, a bucket for an existing volume, and `volume fsck` and `volume verify` on a real bucket."""
-# Labels: profiles large
+# Labels: profiles timed large
 import hashlib
 import json
 import os

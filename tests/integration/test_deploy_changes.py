@@ -1,4 +1,5 @@
 """A deploy touches only what has changed: times, the page cache, and what a server receives."""
+# Labels: timed
 import os
 import pathlib
 import random

@@ -55,6 +55,18 @@ static void on_queue_drained(struct node_job *job)
         poll_releases(mount);
 }
 
+static uint64_t wait_limit_ms(const struct node_mount *mount)
+{
+    const uint64_t shutdown_ms = 1000 * (uint64_t)node_get_config(mount->node)->shutdown_timeout_s;
+
+    /* The last commits of all volumes follow the unmounts, and need their part of the time. */
+    if (mount->mounts->leaving)
+        return replica_min(WAIT_MS_MAX, shutdown_ms / 2);
+    if (mount->timeout_ms != 0)
+        return replica_min(WAIT_MS_MAX, mount->timeout_ms);
+    return WAIT_MS_MAX;
+}
+
 bool mount_shared_locks_unmount_wait(struct node_mount *mount, void (*proceed)(struct node_mount *mount))
 {
     assert(mount->state == MOUNT_LEAVING);
@@ -64,11 +76,9 @@ bool mount_shared_locks_unmount_wait(struct node_mount *mount, void (*proceed)(s
         return false;
 
     struct mount_shared_unmount *unmount = &mount->shared_locks->unmount;
-    uint64_t wait_ms = WAIT_MS_MAX;
-    if (mount->timeout_ms != 0)
-        wait_ms = replica_min(wait_ms, mount->timeout_ms);
-    *unmount = (struct mount_shared_unmount){
-        .deadline_ms = node_now_ms() + wait_ms, .is_for_stop = mount->mounts->leaving, .proceed = proceed};
+    *unmount = (struct mount_shared_unmount){.deadline_ms = node_now_ms() + wait_limit_ms(mount),
+                                             .is_for_stop = mount->mounts->leaving,
+                                             .proceed = proceed};
     if (node_loop_timer_new(node_get_loop(mount->node), poll_releases, mount, &unmount->timer) != 0)
         return false;
 

@@ -6,6 +6,7 @@
 #include "gossip/peer_failed.h"
 #include "gossip/scope.h"
 #include "platform/origin/type.h"
+#include "replica/plural.h"
 #include "replica/view_snapshot.h"
 #include "services/api/fs.h"
 #include "services/api/origin_idle.h"
@@ -75,8 +76,8 @@ int api_need_map(struct api_call *call, const struct replica_id *volume)
     else
         api_call_fail(call, REPLICA_E_UNAVAILABLE,
                       "the state of this volume is being rebuilt from the log after a crash or damage: %llu "
-                      "commits remain; try again",
-                      (unsigned long long)behind);
+                      "%s; try again",
+                      (unsigned long long)behind, replica_plural(behind, "commit remains", "commits remain"));
     return REPLICA_E_UNAVAILABLE;
 }
 

@@ -574,7 +574,7 @@ void api_tag_edit(struct api_call *call)
     struct tagging *tagging = api_call_state(call, sizeof *tagging, free_tagging);
     API_TASK (call) {
         tagging->call = call;
-        if (read_tagging(call, tagging) != 0)
+        if (api_params_await_map(call, &call->volume_id) != 0 || read_tagging(call, tagging) != 0)
             return;
         API_AWAIT(call, api_task_call(call, edit_tag));
         if (!tagging->has_failed) {

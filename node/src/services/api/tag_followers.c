@@ -139,7 +139,7 @@ void api_tag_followers(struct api_call *call)
 {
     struct polling *polling = api_call_state(call, sizeof *polling, free_polling);
     API_TASK (call) {
-        if (read_polling(call, polling) != 0)
+        if (api_params_await_map(call, &call->volume_id) != 0 || read_polling(call, polling) != 0)
             return;
         API_AWAIT(call, api_volume_refresh_newest(call));
         if (start_poll(call, polling) != 0)

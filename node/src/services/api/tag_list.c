@@ -39,6 +39,8 @@ void api_tag_list(struct api_call *call)
     size_t reads = 0;
     bool more = false;
     API_TASK (call) {
+        if (api_params_await_map(call, &call->volume_id) != 0)
+            return;
         API_AWAIT(call, api_volume_refresh_newest(call));
         if (API_PARAMS(call, API_NAME("after", after, sizeof after)) != 0 ||
             api_need_map(call, &call->volume_id) != 0)

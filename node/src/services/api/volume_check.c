@@ -121,6 +121,8 @@ void api_volume_check(struct api_call *call)
     struct check *check = api_call_state(call, sizeof *check, free);
     struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH, .volume = call->volume_id};
     API_TASK (call) {
+        if (api_params_await_map(call, &call->volume_id) != 0)
+            return;
         API_AWAIT(call, api_volume_refresh_newest(call));
         if (api_need_map(call, &call->volume_id) != 0)
             return;

@@ -553,7 +553,7 @@ void api_volume_purge(struct api_call *call)
     struct purging *purging = api_call_state(call, sizeof *purging, free_purging);
     API_TASK (call) {
         purging->call = call;
-        if (read_purging(call, purging) != 0)
+        if (api_params_await_map(call, &call->volume_id) != 0 || read_purging(call, purging) != 0)
             return;
         if (find_unsearched(call) != NULL) {
             API_AWAIT(call, api_task_call(call, search_volume));

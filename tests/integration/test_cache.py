@@ -1,6 +1,6 @@
 """A cache keeps within its size, and its node within its memory, whatever goes through it: it lets go of what the voters have, and reads
 on; who finds it full of what others are reading waits for them."""
-# Labels: gate long large
+# Labels: gate hours large
 import errno
 import hashlib
 import mmap

@@ -12,11 +12,11 @@
 
 #include <stdio.h>
 
-#define LAGGARD   2
-#define READER    3
-#define SECRET    "no other file has these bytes"
-#define SETTLE_MS 20000
-#define EXPIRY_MS 60000
+#define LAGGARD      2
+#define READER       3
+#define SECRET       "no other file has these bytes"
+#define SETTLE_MS    20000
+#define EXPIRY_MS    60000
 #define SLOW_STEP_MS 800
 
 enum { PASS, DROP, HOLD };
@@ -26,7 +26,7 @@ struct scene {
     struct world *world;
     struct replica_id view;
     bool forgets_soon;
-    int map, slices, snapshots; /* what happens to these on their way to the reader */
+    int map, slices, snapshots;   /* what happens to these on their way to the reader */
     struct replica_id slow_voter; /* It takes SLOW_STEP_MS for each part of a large delta. */
     uint64_t partial_steps;
 };

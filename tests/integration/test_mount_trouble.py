@@ -106,7 +106,8 @@ class Trouble(unittest.TestCase):
                     other.pause()
                     stack.callback(other.resume)
                 write(os.path.join(top, "late"), b"kept")
-                self.assertIn(b"unmounted, and 1 path waits for a majority", node.cli("umount", top, "--timeout", "2", check=3).stderr)
+                # This command cannot be repeated, and it tolerates a stall of a tenth of its timeout.
+                self.assertIn(b"unmounted, and 1 path waits for a majority", node.cli("umount", top, check=3).stderr)
                 self.assertFalse(os.path.ismount(top))
                 self.assertRegex(node.cli("discard").stdout, rb" 1 path .*mount:")
                 new = os.path.join(node.directory, "new")
@@ -116,7 +117,7 @@ class Trouble(unittest.TestCase):
                         api.send("mount.create", volume="v", path=path)
                     wait_for("that caller has gone", lambda path=path: b"there already" not in node.cli(
                         "mount", "v", path, "--timeout", "2", check=None).stderr)
-                    self.assertIn(b"no majority", node.cli("mount", "v", path, "--timeout", "2", check=3).stderr)
+                    self.assertIn(b"no majority", node.cli_answered("mount", "v", path, "--timeout", "2", check=3).stderr)
                 stack.close()
                 node.cli("mount", "v", top)
                 self.assertEqual(read(os.path.join(top, "late")), b"kept")

@@ -183,7 +183,7 @@ void node_link_on_route(struct node_channel_actor *channel, const struct node_ro
 {
     struct node_link *link = node_link_table_find(channel, &route->store, route->endpoint);
 
-    if (link != NULL && link->failed_ms != 0 && is_control(channel)) {
+    if (link != NULL && is_control(channel) && (link->failed_ms != 0 || node_link_dial_is_failing(link))) {
         node_link_disconnect(channel, link);
         link->failed_ms = link->trying_ms = link->retry_ms = 0;
         link->timeouts = 0;

@@ -111,7 +111,8 @@ void node_link_free(struct node_link *link);
 /* The listener has accepted that peer's hello. Links that try another gate, or lead to an earlier life of the
  * peer, begin again at once. */
 void node_link_on_peer_hello(struct node_channel_actor *channel, const struct node_hello *peer);
-/* The peer has dialled this node, so it is running, and an earlier failure to dial it proves nothing. */
+/* The peer has dialled this node, so it is running. A dial that has failed or is failing may have met it
+ * while it was down, so the next message dials afresh. */
 void node_link_on_route(struct node_channel_actor *channel, const struct node_route *route);
 
 /* link_dial.c */
@@ -122,6 +123,8 @@ void node_link_dial_advance(struct node_channel_actor *channel, struct node_link
 void node_link_dial_reject(struct node_channel_actor *channel, struct node_link *link);
 /* Whether a candidate of a slow dial accepts TCP connections. */
 bool node_link_dial_is_heard(const struct node_link *link);
+/* Whether the link has a slow dial whose candidate has accepted no TCP connection. */
+bool node_link_dial_is_failing(const struct node_link *link);
 void node_link_dial_end(struct node_channel_actor *channel, struct node_link *link);
 
 /* link_greeting.c */

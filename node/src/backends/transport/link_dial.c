@@ -207,6 +207,11 @@ bool node_link_dial_is_heard(const struct node_link *link)
            getpeername(link->dial->probe_fd, (struct sockaddr *)&address, &n) == 0;
 }
 
+bool node_link_dial_is_failing(const struct node_link *link)
+{
+    return link->state == NODE_LINK_DIALLING && link->dial->probe_fd >= 0 && !node_link_dial_is_heard(link);
+}
+
 static void greet_winner(struct node_channel_actor *channel, struct node_link *link, struct candidate *winner)
 {
     link->connection = (struct node_connection){.socket = winner->socket, .expects_who = true};

@@ -13,6 +13,7 @@
 #define NOWHERE "tcp://127.0.0.1:9"
 
 #define UNSENT_MS_MAX 10000 /* A link drops a message that has had no connection for half of this time. */
+#define RESTART_MS    2300  /* A dial is reported as failed after 3 s. */
 
 static int count_piece(void *context, const struct gossip_principal *from,
                        const uint8_t head[NODE_PIECE_HEAD_SIZE], const uint8_t *bytes, size_t n)
@@ -210,6 +211,32 @@ static void copies_of_a_store_are_told_apart_by_their_endpoints(void **state)
     close_end(&copy);
     close_end(&original);
     close_end(&public);
+}
+
+/* The peer returns after the probe of the dial, and between two of libzmq's attempts to connect. A failure
+ * that is reported while it is connected would tell it that it is behind NAT. */
+static void a_restarted_peer_is_not_reported_as_hidden(void **state)
+{
+    struct end watcher, peer;
+    (void)state;
+    start_full(&watcher, false);
+    start_full(&peer, false);
+    node_transport_destroy(&peer.transport);
+
+    tell(&watcher, &peer, CONTROL, 1, 100);
+    usleep(RESTART_MS * 1000);
+    peer.self.hello.generation++;
+    peer.options.listen = peer.listen;
+    open_end(&peer);
+
+    tell(&peer, &watcher, CONTROL, 1, 100);
+    wait_received(&watcher, CONTROL, 1);
+    tell(&watcher, &peer, CONTROL, 2, 100);
+    wait_log(&watcher, "dialled");
+    assert_int_equal(logged(&watcher, "at '', connected"), 0);
+
+    close_end(&peer);
+    close_end(&watcher);
 }
 
 static void contacts_are_reported(void **state)
@@ -509,6 +536,7 @@ int main(void)
         cmocka_unit_test(a_backlog_for_a_hidden_node_arrives_in_order),
         cmocka_unit_test(equal_addresses_confuse_nobody),
         cmocka_unit_test(copies_of_a_store_are_told_apart_by_their_endpoints),
+        cmocka_unit_test(a_restarted_peer_is_not_reported_as_hidden),
         cmocka_unit_test(contacts_are_reported),
         cmocka_unit_test(a_node_that_must_not_dial_waits_for_its_peer),
         cmocka_unit_test(the_connection_of_a_join_is_used_for_its_store),

@@ -66,7 +66,7 @@ COMMANDS = {
     "warm": ("v a --wait", 3, 0),
     "pin": ("v a --wait", 3, 0),
     "unpin": ("v d", 1, 1),
-    "evict": ("evicted", 0, 0),
+    "evict": ("evicted", (0, 3), 0),  # It refuses once the node has noticed that the voter is silent.
     "run": ("-v v:{dir} -- true", 3, 0),
     "discard": ("", 0, 0),
     "mount": ("v {dir}", 3, 0),
@@ -127,7 +127,8 @@ class EveryCommand(unittest.TestCase):
         for command, (process, code) in begun.items():
             try:
                 errors = process.communicate(timeout=max(0.1, deadline - time.monotonic()))[1].decode()
-                if process.returncode != code:
+                allowed = code if isinstance(code, tuple) else (code,)
+                if process.returncode not in allowed:
                     wrong.append(f"{command}: exit {process.returncode}, not {code}: {errors.strip()}")
             except subprocess.TimeoutExpired:
                 wrong.append(f"{command}: still waits")

@@ -25,7 +25,7 @@ from .starting import up
 from .trees import Difference
 from .volume import Volume
 
-__version__ = "0.4.0"
+__version__ = "0.5.0"
 __all__ = [
     "BucketStatus",
     "Change",

@@ -186,6 +186,27 @@ class Suite:
         self.voter.cli("volume", "create", "plain")
         self.voter.cli("put", "plain", "-", "/f", input=b"2")
         self.assertEqual(old.cli("cat", "plain", "f").stdout, b"2")
+        self.check_upgrade_and_rollback(old)
+
+    def check_upgrade_and_rollback(self, node: remora.Node) -> None:
+        """The previous release cannot open a store that knows a new type, but must leave it intact."""
+        def restart_and_read(program: str, volume: str) -> bytes:
+            node.stop()
+            node.program = program
+            node.start().wait_cluster()
+            return node.cli("cat", volume, "f").stdout
+
+        self.assertEqual(restart_and_read(PREVIOUS, "plain"), b"2")
+        self.assertEqual(restart_and_read(remora.REMORA, "mixed"), b"1")
+
+        if self.is_new:
+            node.stop()
+            node.program = PREVIOUS
+            self.assertEqual(node.start(wait=False).process.wait(remora.READY_S), 1)
+        else:
+            self.assertEqual(restart_and_read(PREVIOUS, "mixed"), b"1")
+
+        self.assertEqual(restart_and_read(remora.REMORA, "mixed"), b"1")
 
 
 class S3(Suite, unittest.TestCase):

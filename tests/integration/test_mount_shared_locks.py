@@ -495,6 +495,21 @@ class SingleNode(ServiceTest):
         self.assertEqual([read(f"{other}/data"), try_path(f"{other}/data"), try_path(f"{other}/shard")], [b"xx", 0, 0])
         self.assertNotIn("locks_lost", self.node.tail(1 << 20))
 
+    @needs_resend
+    def test_a_wait_for_a_lock_outlasts_a_graceful_restart(self):
+        self.begin("--shared", arguments=["--metrics", f"127.0.0.1:{free_ports(1)[0]}"])
+        held = self.open("lock", "wb")
+        fcntl.flock(held, EX)
+
+        waiter = subprocess.Popen(["flock", f"{self.top}/lock", "true"])
+        self.addCleanup(waiter.kill)
+        wait_for("the call waits", lambda: metric(self.node, "remora_locks_waiting") == 1)
+        self.service.restart(signal.SIGTERM)
+        self.assertIsNone(waiter.poll())
+
+        held.close()
+        self.assertEqual(waiter.wait(READY_S), 0)
+
 
 class Failures(unittest.TestCase):
     def begin(self, restarting):

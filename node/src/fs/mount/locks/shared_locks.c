@@ -15,6 +15,7 @@
 #include "fs/mount/snapshot/shown.h"
 #include "platform/process/log.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 
@@ -43,6 +44,8 @@ struct lock_request {
 static void free_request(struct lock_request *request)
 {
     struct node_mount *mount = request->mount;
+    assert(request->call.holder == NULL); /* The core no longer refers to it. */
+
     if (replica_list_is_linked(&request->link)) {
         replica_list_remove(&mount->shared_locks->requests, &request->link);
         mount_shared_locks_table_save(mount, -request->is_release);

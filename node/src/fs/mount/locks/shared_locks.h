@@ -79,7 +79,8 @@ void mount_shared_locks_request(struct node_mount *mount, fuse_req_t req, fuse_i
 /* Whether a part of the file is locked exclusively in this mount, or such a lock is being released. Other nodes may then write
  * to the rest. */
 bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode);
-/* Forgets the requests without a reply, so that the next node gets them again. */
+/* Forgets the requests without a reply, so that the next node gets them again. The core must have
+ * forgotten their calls. */
 void mount_shared_locks_abandon(struct node_mount *mount);
 
 /* shared_locks_table.c */

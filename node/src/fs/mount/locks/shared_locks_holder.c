@@ -56,6 +56,9 @@ static struct mount_shared_locks *open_holder(struct node_mounts *mounts, const 
 static void close_holder(struct mount_shared_locks *locks)
 {
     gossip_lock_close(core_of(locks->mounts), &locks->view);
+    if (locks->mount != NULL)
+        mount_shared_locks_abandon(locks->mount);
+
     replica_list_remove(&locks->mounts->orphans, &locks->link);
     locks->is_closed = true;
     if (!locks->is_serving)
@@ -80,7 +83,6 @@ void mount_shared_locks_holder_close(struct node_mount *mount)
     if (mount->shared_locks == NULL)
         return;
     node_loop_timer_destroy(&mount->shared_locks->unmount.timer);
-    mount_shared_locks_abandon(mount);
     close_holder(mount->shared_locks);
     mount->shared_locks = NULL;
 }

@@ -333,6 +333,47 @@ static void the_last_twin_keeps_its_identity(void **state)
     test_three_end(&test.three);
 }
 
+/* Only A gets the notices, which name B. */
+struct notices {
+    bool are_held, has_come;
+};
+
+static int keep_notices_from_b(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    struct notices *notices = context;
+    (void)from;
+    if (module != GOSSIP_MODULE_MEMBER || type != MEMBER_COPIED)
+        return 0;
+
+    notices->has_come |= to == A;
+    return to == B || notices->are_held ? 2 /* hold it back */ : 0;
+}
+
+/* The named twin has gone shortly before the other would give way in its place. */
+static void the_last_twin_keeps_its_identity_after_many_notices(void **state)
+{
+    struct notices notices = {.are_held = false};
+    (void)state;
+    BEGIN(NAT(1), NAT(1));
+    world_node_crash(world, B, true);
+    world_disk_clone(world, A, B);
+    world_node_boot(world, B);
+
+    world_network_set_filter(world, keep_notices_from_b, &notices);
+    assert_true(world_run_until(world, is_set, &notices.has_come, 60000));
+    world_run_for(world, 15000);
+
+    notices = (struct notices){.are_held = true};
+    assert_true(world_run_until(world, is_set, &notices.has_come, 60000));
+    world_node_crash(world, B, true);
+    world_run_for(world, 10000);
+
+    world_network_set_filter(world, NULL, NULL);
+    world_network_release(world);
+    assert_false(world_run_until(world, have_parted, NULL, 60000));
+    test_three_end(&test.three);
+}
+
 static void restarts_are_not_taken_for_twins(void **state)
 {
     (void)state;
@@ -484,6 +525,7 @@ int main(void)
         cmocka_unit_test_setup(an_older_voter_is_named, set_up),
         cmocka_unit_test_setup(a_copied_store_takes_a_new_identity, set_up),
         cmocka_unit_test_setup(the_last_twin_keeps_its_identity, set_up),
+        cmocka_unit_test_setup(the_last_twin_keeps_its_identity_after_many_notices, set_up),
         cmocka_unit_test_setup(restarts_are_not_taken_for_twins, set_up),
         cmocka_unit_test_setup(a_cache_calls_back_a_node_that_needs_it, set_up),
         cmocka_unit_test_setup(equal_addresses_confuse_nobody, set_up),

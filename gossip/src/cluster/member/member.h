@@ -220,7 +220,7 @@ struct member_contact {
     bool is_failure_proven; /* The store was heard while the dial failed, so it was not just down. */
     uint64_t endpoint_hash, dialled_ms;
     struct member_finding theirs; /* The store's dials of this node */
-    uint64_t named_ms; /* when the store began to name this node as the twin that must give way; 0: never */
+    uint64_t named_ms; /* since when the store's notices have required this node to give way; 0: never */
 
     /* Calls back */
     uint64_t calling_since_ms, called_ms; /* 0: none is awaited */
@@ -400,7 +400,7 @@ void member_twin_ask(struct gossip_member *member, const char *endpoint, uint64_
 int member_twin_meet(struct gossip_member *member, const struct member_payload *read, uint8_t type,
                      uint64_t now_ms, struct gossip_update *update);
 /* A member has said where it is: if it is known at another address, too, both may be twins, and it is told.
- * Errors: NOMEM. */
+ * So it is if another description is known with its generation and incarnation. Errors: NOMEM. */
 int member_twin_compare_address(struct gossip_member *member, const struct member_entry *known,
                                 const struct member_claim *claim, struct gossip_update *update);
 /* Notices two lives that take turns under the sender's identity, and tells them. Errors: NOMEM. */

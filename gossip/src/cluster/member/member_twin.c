@@ -88,11 +88,21 @@ int member_twin_compare_address(struct gossip_member *member, const struct membe
     if (rv != 0)
         return rv;
     send.endpoint = about->endpoint;
+
+    /* Neither of two tied records replaces the other, and their sums are equal. The sender raises its
+     * incarnation when it sees the other one. It may only dial out, so the message names its store. */
+    const bool is_tie =
+        about->generation == known->about->generation && claim->incarnation == known->incarnation;
+    if (is_tie)
+        send.to = claim->store;
+
     /* One that is gone may be the copy, which is another store by now: the older one would not be reached for
      * ever. */
-    if (strcmp(about->endpoint, known->about->endpoint) != 0 &&
-        (member_is_up(known) || about->generation <= known->about->generation))
+    const bool is_elsewhere = strcmp(about->endpoint, known->about->endpoint) != 0 &&
+                              (member_is_up(known) || about->generation <= known->about->generation);
+    if (is_tie || is_elsewhere)
         member_wire_send(member, &send, update);
+
     directory_release(member->directory, about);
     return 0;
 }
@@ -158,11 +168,11 @@ int member_twin_compare_life(struct gossip_member *member, const struct member_p
 }
 
 /* A notice proves only that the other twin has spoken since this node's previous message. That twin may have
- * given way meanwhile, so the same watcher has to name this node again. */
-static bool is_named_again(struct gossip_member *member, const struct member_payload *read, uint64_t now_ms)
+ * given way meanwhile, so the same watcher has to repeat it. */
+static bool is_repeated(struct gossip_member *member, const struct member_payload *read, uint64_t now_ms)
 {
     struct member_contact *watcher = member_contact_find(member, &read->self.store);
-    if (watcher == NULL || read->number != member->life)
+    if (watcher == NULL)
         return false;
 
     if (watcher->named_ms < member->copied_since_ms)
@@ -184,7 +194,8 @@ void member_twin_receive_copied(struct gossip_member *member, const struct membe
 
     const bool is_hidden = member_only_dials(member) || !member->was_dialled;
     const bool does_other_stay = now_ms >= member->copied_since_ms + DEAF_MS;
-    if (is_hidden && (is_named_again(member, read, now_ms) || does_other_stay))
+    const bool is_due = read->number == member->life || does_other_stay;
+    if (is_hidden && is_due && is_repeated(member, read, now_ms))
         gossip_update_note(update, GOSSIP_NOTE_GIVE_WAY, NULL, NULL, NULL);
     else if (now_ms == member->copied_since_ms)
         gossip_update_note(update, GOSSIP_NOTE_TWIN, NULL, NULL, NULL);

@@ -119,6 +119,30 @@ static void address_is_recycled(void **state)
     member_net_close(&net);
 }
 
+/* Copies of a stopped store start with one generation, so neither's record is the newer one. */
+static void a_copy_replaces_the_record_of_its_twin(void **state)
+{
+    struct member_net net;
+    struct gossip_member_record copy = member_net_record(2, 1), known;
+    struct gossip_member_event start = {.kind = GOSSIP_MEMBER_EVENT_START};
+    const char *endpoint = member_net_address(0);
+    (void)state;
+    member_net_three(&net, 9);
+    member_net_run(&net, 60000);
+
+    member_net_kill(&net, 2);
+    copy.name = "copy";
+    member_net_boot_as(&net, 2, &copy, &endpoint, 1);
+    assert_int_equal(member_net_step(&net, 2, &start), 0);
+    member_net_run(&net, 60000);
+
+    for (size_t i = 0; i < 2; i++) {
+        assert_true(gossip_member_find(net.nodes[i].member, &copy.store, &known));
+        assert_string_equal(known.name, "copy");
+    }
+    member_net_close(&net);
+}
+
 /* Fifty nodes that know one address come to know each other, at a bounded cost. */
 static void fifty_join_through_one(void **state)
 {
@@ -413,6 +437,7 @@ int main(void)
         cmocka_unit_test(partition_heals),
         cmocka_unit_test(rumour_is_refuted),
         cmocka_unit_test(address_is_recycled),
+        cmocka_unit_test(a_copy_replaces_the_record_of_its_twin),
         cmocka_unit_test(fifty_join_through_one),
         cmocka_unit_test(leaving_is_told),
         cmocka_unit_test(one_that_left_and_knows_nobody_is_found),

@@ -43,7 +43,9 @@ if(REMORA_FUZZ)
   endif()
 endif()
 if(REMORA_COVERAGE)
-  add_link_options(-fprofile-instr-generate) # replica and gossip are compiled for it
+  # replica and gossip are compiled with these. A program writes its counts only where LLVM_PROFILE_FILE says.
+  set(COVERAGE_OPTIONS -fprofile-instr-generate=/dev/null -fcoverage-mapping)
+  add_link_options(-fprofile-instr-generate)
 endif()
 if(CMAKE_BUILD_TYPE MATCHES "Rel") # as Debian hardens what listens to others
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)

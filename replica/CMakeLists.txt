@@ -10,7 +10,7 @@ target_include_directories(replica PUBLIC include PRIVATE src)
 target_include_directories(replica SYSTEM PRIVATE ${MSGPACK_INCLUDE_DIR})
 target_link_libraries(replica PUBLIC PkgConfig::CRYPTO PkgConfig::ZSTD ${MSGPACK_LIBRARY})
 if(REMORA_COVERAGE)
-  target_compile_options(replica PRIVATE -fprofile-instr-generate -fcoverage-mapping)
+  target_compile_options(replica PRIVATE ${COVERAGE_OPTIONS})
 endif()
 
 add_library(replica_leveldb STATIC ${REPLICA_LEVELDB_SOURCES})

@@ -39,7 +39,6 @@ class Guide(unittest.TestCase):
             "PYTHONPATH": f"{home}/lib",
             "HF_ENDPOINT": hub.url,
             "AWS_EC2_METADATA_DISABLED": "true",
-            "LLVM_PROFILE_FILE": os.devnull,  # A build with coverage would warn that it cannot write its counts.
             "REMORA_SOCKET": f"{home}/socket",
             "REMORA_DATA": f"{home}/store",
             "REMORA_LISTEN": f"tcp://127.0.0.1:{remora.free_ports(1)[0]}",

@@ -41,6 +41,12 @@ class OneShare(unittest.TestCase):
         self.node = self.cluster[1]
         self.background = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
 
+    def restart_without_leak_check(self) -> None:
+        """At the exit, LeakSanitizer stops all threads, so it would wait for those that the share holds."""
+        self.node.stop()
+        self.node.environment["ASAN_OPTIONS"] = "detect_leaks=0"
+        self.node.start().wait_cluster()
+
     def wait_hung(self, threads: int = 1) -> None:
         remora.wait_for("no thread waits for the share", lambda: pool_threads(self.node) >= threads)
 
@@ -76,6 +82,7 @@ class OneShare(unittest.TestCase):
         self.assertIn(b"is shown as it was listed", result.stderr)
 
     def test_a_hung_share_does_not_block_the_stop(self) -> None:
+        self.restart_without_leak_check()
         self.cluster.create("v")
         for at, words in (
             (None, ("refresh", "v")),
@@ -99,6 +106,7 @@ class OneShare(unittest.TestCase):
                 taken.set()
                 released.wait()
 
+        self.restart_without_leak_check()
         self.cluster.create("v")
         self.addCleanup(self.node.process.wait)
         self.addCleanup(released.set)

@@ -20,6 +20,7 @@ def piece(i: int) -> bytes:
 
 
 @unittest.skipUnless(FUSE and not REFUSED, "needs FUSE and root")
+@unittest.skipIf(remora.SLOW > 1, "a sanitizer's own memory would take up the limit")
 class Tmpfs(unittest.TestCase):
     def test_reads_pass_through_and_writes_are_refused(self) -> None:
         """The limit is the pod's. Without a bound, either half of the test would have the node killed."""

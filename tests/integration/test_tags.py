@@ -5,7 +5,10 @@ import contextlib
 import errno
 import os
 import subprocess
+import time
 import unittest
+
+import msgpack
 
 import remora
 from mounting import needs_fuse
@@ -322,6 +325,32 @@ class ManyNodes(unittest.TestCase):
                 node.kill()
             for node in (new, cache):
                 self.assertEqual(tree(node, "v@stable"), tagged)
+
+    def test_the_walk_of_a_large_tree_reports_progress(self):
+        """The client would otherwise time out while the node compares millions of names."""
+        cluster = self.enterContext(remora.Cluster(1))
+        cache = cluster.add("cache").start()
+        cache.wait_cluster()
+        cache.cli("volume", "create", "v", "--shared-tags=off")
+
+        api = self.enterContext(cache.api())
+        view = api.view("v")
+        for directory in range(10):
+            entries = [{"path": f"{directory}/{i}", "kind": "file", "data": b""} for i in range(1000)]
+            api.call("fs.put", view=view, parents=True, entries=entries)
+        api.commit(view)
+
+        # A call reports no steps in its first 0.1 s, so this one first waits for the voter.
+        cluster[1].pause()
+        api.send("tag.create", name="v", tag="all")
+        api.call("node.info")
+        time.sleep(0.2)
+        cluster[1].resume()
+
+        # After the walk, the node reports the number of all files.
+        _, method, (_, progress) = next(msgpack.Unpacker(api.socket.makefile("rb", buffering=0)))
+        self.assertEqual(method, "progress")
+        self.assertLess(progress["steps"], 10_000)
 
     @remora.full("a million files")
     def test_a_tree_larger_than_one_commit_is_tagged_and_deleted(self):

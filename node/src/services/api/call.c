@@ -413,16 +413,37 @@ static void deliver_progress(void *context)
     send_progress(call, atomic_load(&call->progress_bytes), atomic_load(&call->progress_total), 0);
 }
 
+static void deliver_step(void *context)
+{
+    struct api_call *call = context;
+    assert(atomic_load(&call->progress_posted));
+
+    atomic_store(&call->progress_posted, false);
+    api_call_step(call);
+}
+
 /* A job's last progress is posted before its done, and posts run in order: the call is still there. */
-void api_call_progress(struct api_call *call, uint64_t bytes, uint64_t total)
+static void post_progress(struct api_call *call, void (*deliver)(void *context))
 {
     assert(call->job_running);
-    atomic_store(&call->progress_bytes, bytes);
-    atomic_store(&call->progress_total, total);
+
     if (atomic_exchange(&call->progress_posted, true))
         return;
-    call->progress_post = (struct node_post){.call = deliver_progress, .context = call};
+    call->progress_post = (struct node_post){.call = deliver, .context = call};
     node_loop_post(node_get_loop(api_node(call->api)), &call->progress_post);
+}
+
+void api_call_progress(struct api_call *call, uint64_t bytes, uint64_t total)
+{
+    atomic_store(&call->progress_bytes, bytes);
+    atomic_store(&call->progress_total, total);
+    post_progress(call, deliver_progress);
+}
+
+bool api_call_continue_job(struct api_call *call)
+{
+    post_progress(call, deliver_step);
+    return !api_call_is_gone(call);
 }
 
 /* State */

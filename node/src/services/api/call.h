@@ -250,6 +250,8 @@ void api_call_progress_steps(struct api_call *call, uint64_t steps); /* what mov
 void api_call_step(struct api_call *call); /* Counts one such step, and limits the rate of notifications. */
 /* By a job. */
 void api_call_progress(struct api_call *call, uint64_t bytes, uint64_t total);
+/* Counts a step of a long job, which restarts the client's timeout. Returns false if the client has gone. */
+bool api_call_continue_job(struct api_call *call);
 bool api_call_is_gone(const struct api_call *call);
 
 /* Sends call->result. */

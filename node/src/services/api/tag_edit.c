@@ -284,7 +284,7 @@ static int run_build(struct api_call *call)
         return rv;
     do
         rv = replica_tag_edit_step(tagging->edit, NAMES_PER_STEP, &tagging->tree.ops);
-    while (rv == REPLICA_E_AGAIN && !api_call_is_gone(call));
+    while (rv == REPLICA_E_AGAIN && api_call_continue_job(call));
     tagging->tree.ops.purges_n = tagging->base.purges_n;
     if (tagging->source.picture != NULL && tagging->source.purges_n < tagging->base.purges_n)
         tagging->tree.ops.purges_n = tagging->source.purges_n;

@@ -117,9 +117,13 @@ int api_tree_add_copy(struct api_call *call, struct replica_tree_copy_options op
     rv = replica_tree_copy_new(&options, &tree->ops, &copy);
     if (rv != 0)
         return rv;
+
     do
-        rv = api_call_is_gone(call) ? REPLICA_E_CANCELLED : replica_tree_copy_step(copy, STEP_NAMES);
-    while (rv == REPLICA_E_AGAIN);
+        rv = replica_tree_copy_step(copy, STEP_NAMES);
+    while (rv == REPLICA_E_AGAIN && api_call_continue_job(call));
+    if (rv == REPLICA_E_AGAIN)
+        rv = REPLICA_E_CANCELLED;
+
     path = replica_tree_copy_path(copy);
     api_fs_path_set(&tree->failed, path.text, rv == 0 ? 0 : path.size);
     replica_tree_copy_destroy(&copy);

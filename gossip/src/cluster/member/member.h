@@ -400,7 +400,7 @@ void member_twin_ask(struct gossip_member *member, const char *endpoint, uint64_
 int member_twin_meet(struct gossip_member *member, const struct member_payload *read, uint8_t type,
                      uint64_t now_ms, struct gossip_update *update);
 /* A member has said where it is: if it is known at another address, too, both may be twins, and it is told.
- * So it is if another description is known with its generation and incarnation. Errors: NOMEM. */
+ * It is also told if another description has its generation and incarnation. Errors: NOMEM. */
 int member_twin_compare_address(struct gossip_member *member, const struct member_entry *known,
                                 const struct member_claim *claim, struct gossip_update *update);
 /* Notices two lives that take turns under the sender's identity, and tells them. Errors: NOMEM. */

@@ -117,13 +117,9 @@ int api_tree_add_copy(struct api_call *call, struct replica_tree_copy_options op
     rv = replica_tree_copy_new(&options, &tree->ops, &copy);
     if (rv != 0)
         return rv;
-
     do
-        rv = replica_tree_copy_step(copy, STEP_NAMES);
-    while (rv == REPLICA_E_AGAIN && api_call_continue_job(call));
-    if (rv == REPLICA_E_AGAIN)
-        rv = REPLICA_E_CANCELLED;
-
+        rv = api_call_continue_job(call) ? replica_tree_copy_step(copy, STEP_NAMES) : REPLICA_E_CANCELLED;
+    while (rv == REPLICA_E_AGAIN);
     path = replica_tree_copy_path(copy);
     api_fs_path_set(&tree->failed, path.text, rv == 0 ? 0 : path.size);
     replica_tree_copy_destroy(&copy);

@@ -18,6 +18,7 @@ WITHOUT_NODE = {"node", "keygen", "bucket check", "store rekey", "store unlock",
 # command: (its arguments, its exit code without voters, its exit code on a node that has only just started)
 # {dir} is an empty directory, and None means that the case does not apply. The volume v has the files a to h, and the tag t.
 COMMANDS = {
+    "evict": ("evicted", 0, 0),  # It starts first, because it refuses once the node has noticed the voter's silence.
     "wait": ("--volume v", 3, 0),
     "up": ("", 0, None),  # It would start a second node.
     "invite": ("", None, None),
@@ -66,7 +67,6 @@ COMMANDS = {
     "warm": ("v a --wait", 3, 0),
     "pin": ("v a --wait", 3, 0),
     "unpin": ("v d", 1, 1),
-    "evict": ("evicted", (0, 3), 0),  # It refuses once the node has noticed that the voter is silent.
     "run": ("-v v:{dir} -- true", 3, 0),
     "discard": ("", 0, 0),
     "mount": ("v {dir}", 3, 0),
@@ -127,8 +127,7 @@ class EveryCommand(unittest.TestCase):
         for command, (process, code) in begun.items():
             try:
                 errors = process.communicate(timeout=max(0.1, deadline - time.monotonic()))[1].decode()
-                allowed = code if isinstance(code, tuple) else (code,)
-                if process.returncode not in allowed:
+                if process.returncode != code:
                     wrong.append(f"{command}: exit {process.returncode}, not {code}: {errors.strip()}")
             except subprocess.TimeoutExpired:
                 wrong.append(f"{command}: still waits")

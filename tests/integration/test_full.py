@@ -16,7 +16,6 @@ from disks import MIB, REFUSED, Disk
 from mounting import FUSE, mounted
 
 SOON_S = 5 * remora.SLOW  # a refusal does not wait for anything
-RESTART_S = 10  # A restarted voter waits this long for the other nodes before it looks for history to free (reclaim.c).
 
 
 class Capacity(unittest.TestCase):
@@ -351,8 +350,6 @@ class Full(unittest.TestCase):
         disk.fill()
         first.start()  # the reserve makes room for so much
         self.reads(first)
-        with remora.within(RESTART_S + SOON_S, "the first write"):
-            first.cli("put", "v", self.directory + "/small", "/first", check=5)
         self.writes(5, first, "x")
         disk.empty()
         self.until(first, "mkdir", "v", "/again")

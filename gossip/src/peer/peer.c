@@ -273,6 +273,7 @@ static void make_locks(struct gossip_peer *peer, const struct gossip_peer_option
 static int make_retention(struct gossip_peer *peer, const struct gossip_peer_options *options)
 {
     peer->retention = (struct gossip_retention){.self = peer->self,
+                                                .is_standalone = options->control.begin == GOSSIP_BEGIN_ALONE,
                                                 .running = &peer->running,
                                                 .rpc = &peer->rpc,
                                                 .log = peer->log,

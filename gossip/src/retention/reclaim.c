@@ -372,7 +372,10 @@ static void pause_run(struct reclaim_run *run, uint64_t until_ms, struct gossip_
 
 static uint64_t first_poll_ms(const struct gossip_retention *retention)
 {
-    for (size_t i = 0; i < retention->table->n && !REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART); i++)
+    if (retention->is_standalone || REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART))
+        return 0;
+
+    for (size_t i = 0; i < retention->table->n; i++)
         if (retention->table->items[i]->loaded_seq > 0 && is_eligible(retention, retention->table->items[i]))
             return retention->reclaim.started_ms + RESTART_MS;
     return 0;

@@ -229,12 +229,15 @@ class Fleet(unittest.TestCase):
             node.stop()
             node.start(prefix=prefix).wait_cluster()
 
-        origin.put({"v/new": b"2"})
-        self.assertEqual(cluster.refresh("v", cache)["added"], 1)
+        names = [f"new-{number}" for number in range(100)]
+        origin.put({f"v/{name}": name.encode() for name in names})
+        self.assertEqual(cluster.refresh("v", cache)["added"], len(names))
         self.assertTrue(cache.cli("cat", "v", "small", "large").stdout == b"1" + large)
-        self.assertEqual(
-            list(at_once(lambda node: node.cli("cat", "v", "new").stdout, [first, second])), [b"2"] * 2
-        )
+
+        # The third voter may be referred to one of these, whose request for a relay then crosses its own.
+        for name in names:
+            read = at_once(lambda node: node.cli("cat", "v", name).stdout, [first, second])
+            self.assertEqual(read, [name.encode()] * 2)
 
     def test_the_node_that_adds_a_directory_is_among_its_voters(self) -> None:
         origin = self.enterContext(Directory())

@@ -397,11 +397,12 @@ bool swarm_import_may_reload(struct swarm_import *import)
     return true;
 }
 
-/* A slow peer that was bypassed may be the only source that is left. */
-static void recall_slow_peers(const struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+/* A slow peer that was bypassed may be the only source that is left, and a former lessee the only voter that
+ * can relay. */
+static void recall_peers(const struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (holder->state == SWARM_LACKS && swarm_slow_is(swarm, holder->peer))
+        if (holder->state == SWARM_LACKS && (holder->is_lessee || swarm_slow_is(swarm, holder->peer)))
             holder->state = SWARM_UNKNOWN;
 }
 
@@ -413,7 +414,7 @@ void swarm_import_give_up(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     if (swarm_fetch_destroy_unwanted(swarm, fetch, swarm->update) || fetch->scanning)
         return;
     reconnect(swarm, fetch);
-    recall_slow_peers(swarm, fetch);
+    recall_peers(swarm, fetch);
     fetch->searched = false;
     swarm_holder_begin_asking(swarm, fetch, swarm->update);
 }
@@ -537,6 +538,22 @@ void swarm_import_pump(struct gossip_swarm *swarm, bool is_timer, struct gossip_
 bool swarm_import_is_due(const struct gossip_swarm *swarm)
 {
     return swarm->imports != NULL && swarm->imports->small.n > 0;
+}
+
+void swarm_import_on_requested(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                               const struct replica_id *asker, struct gossip_update *update)
+{
+    struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
+    if (!swarm_import_is_active(fetch) || fetch->large != NULL)
+        return;
+
+    struct swarm_holder *holder = swarm_holder_find(fetch, asker);
+    if (holder == NULL || !swarm_holder_is_asked(holder))
+        return;
+
+    const struct swarm_item refusal = {
+        .content = *content, .kind = REPLICA_PIECE_CHUNK, .code = REPLICA_E_ABSENT};
+    swarm_source_on_refused(swarm, asker, &refusal, update);
 }
 
 /* A voter does not relay for a node from which it has requested the same content, or both would wait. The lessee of a

@@ -119,6 +119,8 @@ int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const
                                       .count = 1,
                                       .is_exact = true};
     uint32_t slot;
+
+    swarm_import_on_requested(swarm, &item->content, &peer->store, update);
     if (!is_single_piece(item) ||
         !(item->reads_through
               ? is_own_duty(swarm, peer, item)

@@ -71,6 +71,17 @@ class Capacity(unittest.TestCase):
         node.cli("commit", "v", "--label", "work")
         node.cli("put", "v", self.directory + "/second", "/second")
 
+    def test_a_restarted_node_frees_its_history_for_the_first_write(self):
+        node = remora.Node(self.directory, "n", remora.free_ports(1)[0], ["--capacity", "8M"]).start()
+        node.cli("volume", "create", "v")
+        node.cli("put", "v", self.file("deleted", 5 * MIB), "/deleted")
+        node.cli("rm", "v", "/deleted")
+        self.assertEqual(node.stop(), 0)
+
+        node.start().cli("put", "v", self.file("new", 5 * MIB), "/new")
+
+        self.assertLessEqual(self.stored(node), 8 * MIB)
+
     def test_of_a_majority(self):
         cluster = remora.Cluster(3, arguments=["--capacity", "8M"])
         self.addCleanup(cluster.close)

@@ -370,15 +370,20 @@ static void pause_run(struct reclaim_run *run, uint64_t until_ms, struct gossip_
     update->again = true;
 }
 
-static uint64_t first_poll_ms(const struct gossip_retention *retention)
+/* A scan before this time may miss what other nodes show, or the open files of a mount that has yet to resume. */
+static uint64_t first_valid_scan_ms(const struct gossip_retention *retention)
 {
-    if (retention->is_standalone || REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART))
-        return 0;
-
-    for (size_t i = 0; i < retention->table->n; i++)
+    for (size_t i = 0; i < retention->table->n && !REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART); i++)
         if (retention->table->items[i]->loaded_seq > 0 && is_eligible(retention, retention->table->items[i]))
             return retention->reclaim.started_ms + RESTART_MS;
     return 0;
+}
+
+static void scan_at(struct reclaim_run *run, uint64_t at_ms, uint64_t now_ms, struct gossip_update *update)
+{
+    run->is_scanned = false;
+    run->waiting_since_ms = at_ms > now_ms ? at_ms : now_ms;
+    pause_run(run, at_ms, update);
 }
 
 static void end_deleting(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
@@ -388,8 +393,9 @@ static void end_deleting(struct gossip_retention *retention, uint64_t now_ms, st
         end_run(retention, now_ms, update);
         return;
     }
-    pause_run(run, first_poll_ms(retention), update);
-    run->waiting_since_ms = run->resume_ms > now_ms ? run->resume_ms : now_ms;
+
+    /* A standalone node has missed no commits, so an early scan suffices to refuse a write that cannot fit. */
+    scan_at(run, retention->is_standalone ? 0 : first_valid_scan_ms(retention), now_ms, update);
 }
 
 static int begin_polling(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)
@@ -462,6 +468,8 @@ static void end_scanning(struct gossip_retention *retention, uint64_t now_ms, st
     run->waiting_since_ms += run->busy_ms;
     if (!is_requested(run) && run->freed + run->found.free_bytes + run->found.later_bytes < run->needed)
         end_hopeless(retention, now_ms, update);
+    else if (run->scan_ms < first_valid_scan_ms(retention) && run->found.n > 0)
+        scan_at(run, first_valid_scan_ms(retention), now_ms, update);
     else if (run->busy_ms >= SLOW_SCAN_MS && run->found.n > 0)
         pause_run(run, now_ms, update);
 }

@@ -397,8 +397,7 @@ bool swarm_import_may_reload(struct swarm_import *import)
     return true;
 }
 
-/* A slow peer that was bypassed may be the only source that is left, and a former lessee the only voter that
- * can relay. */
+/* A slow peer that was bypassed, or a former lessee, may be the only source that is left. */
 static void recall_peers(const struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     REPLICA_LIST_EACH (struct swarm_holder, holder, &fetch->holders, in_fetch)
@@ -540,14 +539,15 @@ bool swarm_import_is_due(const struct gossip_swarm *swarm)
     return swarm->imports != NULL && swarm->imports->small.n > 0;
 }
 
-void swarm_import_on_requested(struct gossip_swarm *swarm, const struct replica_content_id *content,
-                               const struct replica_id *asker, struct gossip_update *update)
+void swarm_import_withdraw(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                           const struct replica_id *asker, struct gossip_update *update)
 {
     struct swarm_fetch *fetch = swarm_fetch_find(swarm, content);
-    if (!swarm_import_is_active(fetch) || fetch->large != NULL)
+    if (!swarm_import_is_active(fetch) || fetch->large != NULL ||
+        !has_seat(swarm, swarm_import_volume(swarm, fetch)))
         return;
 
-    struct swarm_holder *holder = swarm_holder_find(fetch, asker);
+    const struct swarm_holder *holder = swarm_holder_find(fetch, asker);
     if (holder == NULL || !swarm_holder_is_asked(holder))
         return;
 

@@ -58,10 +58,10 @@ bool swarm_import_pace_is_shared(const struct swarm_fetch *fetch);
 /* The chunks that have to be wanted ahead of a reader to keep the window of downloads full. */
 uint32_t swarm_import_pace_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 
-/* A peer requests a small content that this node may have requested from it. That peer cannot deliver, so the
- * import turns to its next source without waiting for the refusal, and can then relay. */
-void swarm_import_on_requested(struct gossip_swarm *swarm, const struct replica_content_id *content,
-                               const struct replica_id *asker, struct gossip_update *update);
+/* A peer asks this voter to relay a small content, so it cannot deliver it. An import that waits for that peer
+ * turns to its next source without waiting for the refusal, and can then relay. */
+void swarm_import_withdraw(struct gossip_swarm *swarm, const struct replica_content_id *content,
+                           const struct replica_id *asker, struct gossip_update *update);
 
 /* For requests of peers. Whether this node is a voter that fetches the content for a peer that cannot import it; */
 bool swarm_import_relays(struct gossip_swarm *swarm, const struct replica_id *volume,

@@ -58,6 +58,20 @@ static bool is_own_duty(const struct gossip_swarm *swarm, const struct swarm_pee
            swarm->directory.caches(swarm->directory.context, &item->volume);
 }
 
+static bool admit_relay(struct gossip_swarm *swarm, const struct swarm_peer *peer,
+                        const struct swarm_item *item, struct gossip_update *update)
+{
+    if (!is_single_piece(item))
+        return false;
+    if (item->reads_through)
+        return is_own_duty(swarm, peer, item);
+    if (item->turn)
+        return false;
+
+    swarm_import_withdraw(swarm, &item->content, &peer->store, update);
+    return swarm_import_relays(swarm, &item->volume, &item->content, &peer->store);
+}
+
 static bool is_within_limits(const struct swarm_group *group, const struct swarm_peer *peer, uint32_t size)
 {
     return group->relays_n < SWARM_RELAYS_MAX && group->relay_bytes + size <= SWARM_RELAY_BYTES_MAX &&
@@ -120,11 +134,7 @@ int swarm_relay_begin(struct gossip_swarm *swarm, struct swarm_peer *peer, const
                                       .is_exact = true};
     uint32_t slot;
 
-    swarm_import_on_requested(swarm, &item->content, &peer->store, update);
-    if (!is_single_piece(item) ||
-        !(item->reads_through
-              ? is_own_duty(swarm, peer, item)
-              : !item->turn && swarm_import_relays(swarm, &item->volume, &item->content, &peer->store)))
+    if (!admit_relay(swarm, peer, item, update))
         return REPLICA_E_ABSENT;
     const int refusal = swarm_import_refusal(swarm_fetch_find(swarm, &item->content));
     if (refusal != 0 && !item->reads_through)

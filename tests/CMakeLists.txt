@@ -18,7 +18,7 @@ set(TIMEOUT_fuzz 1500)
 
 include(labels.cmake)
 
-# What the README's test command and the thread sanitizer need. Tests add their own programs.
+# What the README's test command, the thread sanitizer and the cross build need. Tests add their own programs.
 add_custom_target(quick)
 add_dependencies(quick remora remora-sim)
 if(TARGET remora-csi)
@@ -26,6 +26,8 @@ if(TARGET remora-csi)
 endif()
 add_custom_target(threaded)
 add_dependencies(threaded remora hostile)
+add_custom_target(arm64)
+add_dependencies(arm64 remora remora-sim)
 
 # tests/unit/LIBRARY/LAYER/test_NAME.c is one cmocka program each; those in unit/node may use the node library, and unit/support is shared.
 file(GLOB_RECURSE UNIT_TESTS CONFIGURE_DEPENDS unit/test_*.c)
@@ -281,7 +283,7 @@ endforeach()
 # The target `short` is what CI needs: it omits the benchmarks' programs, and those of the longer runs.
 get_property(SHORT_TARGETS DIRECTORY PROPERTY BUILDSYSTEM_TARGETS)
 get_property(LONG_RUN_PROGRAMS GLOBAL PROPERTY LONG_RUN_PROGRAMS)
-list(FILTER SHORT_TARGETS EXCLUDE REGEX "^bench_|_object$|^threaded$")
+list(FILTER SHORT_TARGETS EXCLUDE REGEX "^bench_|_object$|^threaded$|^arm64$")
 list(REMOVE_ITEM SHORT_TARGETS ${LONG_RUN_PROGRAMS})
 add_custom_target(short)
 add_dependencies(short ${SHORT_TARGETS})

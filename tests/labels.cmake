@@ -81,7 +81,7 @@ endfunction()
 
 # add_labelled_test(NAME KIND [LABELS label …] [PROGRAM target] [ENVIRONMENT name=value …] COMMAND word …)
 #
-# The targets `quick` and `threaded` build the PROGRAM if their run has the test. LONG_RUN_PROGRAMS collects those that CI does not need.
+# The targets `quick`, `threaded` and `arm64` build the PROGRAM if their run has the test. LONG_RUN_PROGRAMS collects those that CI does not need.
 function(add_labelled_test name kind)
   cmake_parse_arguments(PARSE_ARGV 2 TEST "" PROGRAM "LABELS;ENVIRONMENT;COMMAND")
   derive_labels(${kind} TEST_LABELS)
@@ -106,7 +106,7 @@ function(add_labelled_test name kind)
   if(NOT TEST_PROGRAM)
     return()
   endif()
-  foreach(run quick threaded)
+  foreach(run quick threaded arm64)
     if(run IN_LIST TEST_LABELS)
       add_dependencies(${run} ${TEST_PROGRAM})
     endif()

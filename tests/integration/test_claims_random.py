@@ -32,6 +32,7 @@ class File:
         self.durable = {None}  # to other machines, and after a crash
         self.creations = set()  # unsynced states that were written while the file may have been absent
         self.orphans = set()  # such states of dead pods, which can still appear while the name is free
+        self.is_rewritten = False  # It is open, and neither an fsync nor an explicit commit has followed its truncation.
 
     def attempt(self, states):
         if None in self.durable:
@@ -41,10 +42,12 @@ class File:
 
     def sync(self):
         self.durable, self.creations = set(self.shown), set()
+        self.is_rewritten = False
 
     def lose_writer(self):
         self.shown = set(self.durable)
         self.orphans |= self.creations
+        self.is_rewritten = False
 
 
 def prefixes(number, blocks):
@@ -126,13 +129,15 @@ class Claim:
         pods.remove(pod)
 
     def kill(self, pod):
-        """The kernel closes its file."""
+        """The kernel closes its file. The commit leaves out the files that other pods are rewriting."""
         pod.changing = pod.open and pod.open[0]
         self.unpublish(pod, self.pods)
         if pod.open:
             self.complete(pod, {(pod.open[1:],)})
         if not self.is_shared and not (self.is_manual and self.pods):
-            self.sync_model()
+            for file in self.files.values():
+                if not file.is_rewritten:
+                    file.sync()
 
     def terminate(self, pod):
         if pod.open:
@@ -167,7 +172,7 @@ class Claim:
 
     def complete(self, pod, states):
         file, pod.changing = self.files[pod.changing], None
-        file.shown = states
+        file.shown, file.is_rewritten = states, False
         if self.is_shared:
             file.sync()
 
@@ -186,6 +191,7 @@ class Claim:
             states, arguments = {((number, blocks),)}, [number, blocks]
         file.attempt(prefixes(number, blocks) if kind in ("rewrite", "begin") else states)
         if kind == "begin":
+            file.is_rewritten = True
             pod.has_lock = self.random.random() < 0.1
             self.call(pod, kind, name, *arguments, pod.has_lock)
             pod.open, pod.changing = (name, number, blocks), None

@@ -13,6 +13,7 @@ import unittest
 from releases import PREVIOUS, needs_previous
 from csi import (MANY_READERS, MANY_WRITERS, NAMES, NEEDS, ONE_WRITER, Failure, Machine, capability, decode,
                  pairs, read, write)
+from fleet import Program
 from mountd import mounts_below
 from remora import READY_S, full, wait_for
 
@@ -122,6 +123,37 @@ class Claims(unittest.TestCase):
         self.assertEqual(os.listdir(self.publish(read_only=True)), [])
         self.machine.unpublish(second)
         self.assertEqual(self.committed("/shard"), b"data")
+
+    def begin_rewrite(self, target, name):
+        program = Program()
+        self.addCleanup(program.kill)
+        program("enter", target)
+        program("begin", name, 1, 3)
+        return program
+
+    def test_the_end_of_a_pod_leaves_out_what_another_is_rewriting(self):
+        self.voter.cli("put", self.volume, "-", "/model", input=b"whole")
+        first, second = self.publish(), self.publish()
+        self.begin_rewrite(second, "model")
+        write(first, "result")
+
+        self.machine.unpublish(first)
+
+        self.assertEqual((self.committed("/model"), self.committed("/result")), (b"whole", b"data"))
+
+    def test_a_pod_stays_while_its_commit_waits_for_the_rewrite_of_a_renamed_file(self):
+        self.voter.cli("put", self.volume, "-", "/model", input=b"whole")
+        first, second = self.publish(), self.publish()
+        program = self.begin_rewrite(second, "model")
+        os.rename(f"{second}/model", f"{second}/renamed")
+        write(first, "result")
+
+        for _ in range(2):
+            self.assertRaisesRegex(Failure, "UNAVAILABLE.*another pod is rewriting", self.machine.unpublish, first)
+        program("close")
+        self.machine.unpublish(first)
+
+        self.assertEqual(self.committed("/result"), b"data")
 
     def test_a_mount_outlives_its_first_pod_and_restarts(self):
         first, second = self.publish(), self.publish()

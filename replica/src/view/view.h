@@ -158,6 +158,7 @@ struct replica_view {
     struct view_tentative tentative;
     struct replica_view_leftover leftover;
     struct replica_view_unfinished_report unfinished;
+    bool is_blocked_by_rewrite;       /* replica_view_unfinished_is_blocking */
     uint64_t removals_since_ms;       /* when a commit first withheld the present removals; 0: none has */
     uint64_t kept;                    /* replica_view_shared_kept */
     struct replica_path_set replaced; /* replica_view_shared_replaced */

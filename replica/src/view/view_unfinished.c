@@ -301,6 +301,7 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
     struct replica_view_writers_hook *hook = view->views->writers_hook;
     struct replica_view_writers writers = {0};
 
+    view->is_blocked_by_rewrite = false;
     if (cause == REPLICA_COMMIT_REQUESTED || view->info.commit != REPLICA_COMMIT_NONE ||
         view->info.dirty == 0)
         return replica_view_commit_freeze(view, commit, time_ms, log);
@@ -319,5 +320,14 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
         rv = view_withhold_freeze(view, &writers, commit, time_ms, log);
 
     replica_path_set_close(&writers.files);
-    return rv == REPLICA_E_LIMIT ? REPLICA_E_NOTFOUND : rv; /* So many open files cannot be told apart. */
+    if (rv != REPLICA_E_LIMIT)
+        return rv;
+
+    view->is_blocked_by_rewrite = true; /* So many open files cannot be told apart. */
+    return REPLICA_E_NOTFOUND;
+}
+
+bool replica_view_unfinished_is_blocking(const struct replica_view *view)
+{
+    return view->is_blocked_by_rewrite;
 }

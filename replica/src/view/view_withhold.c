@@ -306,6 +306,8 @@ int view_withhold_freeze(struct replica_view *view, const struct replica_view_wr
     int rv = run_pass(&pass, view->generation);
     if (rv != 0)
         return rv;
+
+    view->is_blocked_by_rewrite = pass.is_blocked;
     if (pass.is_blocked)
         return REPLICA_E_NOTFOUND;
 

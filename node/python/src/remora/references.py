@@ -183,7 +183,14 @@ class Reference:
         # An automatic commit leaves out the files that are being saved. The kernel reports a close
         # asynchronously, but before a later request such as this one.
         view_at(self.path)
-        warn_of_unseen(self._volume, _call(node, "view.commit", view=self._view, automatic=True))
+        result = _call(node, "view.commit", view=self._view, automatic=True)
+        warn_of_unseen(self._volume, result)
+        if result.get("deferred"):
+            _log.warning(
+                "the changes in %s are not committed yet, because the commit waits for a file that is still "
+                "being rewritten; the node commits them after that file is closed",
+                self.path,
+            )
 
     def _unlock(self) -> None:
         if self._lock is not None and not self._lock.closed:

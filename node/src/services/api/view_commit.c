@@ -95,7 +95,7 @@ static int mark_unpublished(void *context, struct replica_view *view, struct rep
 }
 
 /* If the leftovers have lost as well, their directory contains that of the unfinished files. */
-static void report_aside(struct api_call *call, const struct committing *committing)
+static void report_omissions(struct api_call *call, const struct committing *committing)
 {
     const struct replica_view *view = api_call_view(call);
     if (call->code != 0 || view == NULL)
@@ -107,6 +107,9 @@ static void report_aside(struct api_call *call, const struct committing *committ
         api_pack_cstr(&call->result, "set_aside", directory);
     else if (strcmp(unfinished, committing->former_unfinished.text) != 0)
         api_pack_cstr(&call->result, "unfinished", unfinished);
+
+    if (committing->is_automatic && replica_view_unfinished_is_blocking(view))
+        api_pack_bool(&call->result, "deferred", true);
 }
 
 /* The commit has just been answered. */
@@ -172,7 +175,7 @@ static void commit_view(struct api_call *call)
             API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
         if (call->code == 0 || committing->conditions.size == 0) {
-            report_aside(call, committing);
+            report_omissions(call, committing);
             api_view_commit_reply(call, call->code, call->answer, call->answer_n);
             return;
         }

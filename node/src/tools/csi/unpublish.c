@@ -181,6 +181,14 @@ static enum csi_status release_mount(struct csi_call *call, const struct csi_tar
     return *ret_kept != NULL ? csi_target_unmount(call, target) : end_mount(call, target);
 }
 
+static enum csi_status fail_kept(struct csi_call *call, const char *reason)
+{
+    return csi_call_fail(call, CSI_UNAVAILABLE,
+                         "the pod's changes are not committed, and exist only on %s: %s. The kubelet keeps "
+                         "retrying, and other pods still use the mount",
+                         call->options->machine, reason);
+}
+
 /* A shared mount commits the files of the pod as they are closed. A held or manual view waits for its last pod, because
  * another pod may be in the middle of a checkpoint. */
 static enum csi_status commit_kept(struct csi_call *call, const struct cli_value *mount)
@@ -188,15 +196,16 @@ static enum csi_status commit_kept(struct csi_call *call, const struct cli_value
     const struct replica_id view = cli_value_id(mount, "view");
     if (cli_value_bool(mount, "shared") || cli_value_bool(mount, "held") ||
         strcmp(cli_value_text(mount, "commit"), "manual") == 0 ||
-        cli_value_number(mount, "dirty") + cli_value_number(mount, "committing") == 0 ||
-        csi_call_node(call, "view.commit",
-                      FIELDS(field_id("view", view.bytes), field_bool("automatic", true))) == CSI_OK ||
-        call->error == REMORA_E_NOTFOUND)
+        cli_value_number(mount, "dirty") + cli_value_number(mount, "committing") == 0)
         return CSI_OK;
-    return csi_call_fail(call, CSI_UNAVAILABLE,
-                         "the pod's changes are not committed, and exist only on %s: %s. The kubelet keeps "
-                         "retrying, and other pods still use the mount",
-                         call->options->machine, call->text);
+
+    const enum csi_status status = csi_call_node(
+        call, "view.commit", FIELDS(field_id("view", view.bytes), field_bool("automatic", true)));
+    if (status != CSI_OK)
+        return call->error == REMORA_E_NOTFOUND ? CSI_OK : fail_kept(call, call->text);
+    if (cli_value_bool(call->answer, "deferred"))
+        return fail_kept(call, "the commit waits for a file that another pod is rewriting");
+    return CSI_OK;
 }
 
 static enum csi_status unpublish_locked(struct csi_call *call, const struct csi_target *target)

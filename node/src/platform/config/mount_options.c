@@ -403,6 +403,17 @@ bool mount_options_agree(const struct node_mount_options *a, const struct node_m
 
 /* The stored record */
 
+bool mount_options_are_storable(const struct node_mount_options *options)
+{
+    MOUNT_OPTIONS_EACH (option) {
+        if (!mount_options_is_default(options, option) && mount_options_get(options, option) > option->max)
+            return false;
+    }
+
+    /* The code of a cache time relies on the state of a shared mount. */
+    return options->cache_time_ms == 0 || options->shared;
+}
+
 size_t mount_options_encode(const struct node_mount_options *options,
                             uint8_t ret_record[MOUNT_OPTIONS_RECORD_MAX])
 {
@@ -458,8 +469,7 @@ int mount_options_decode(struct node_mount_options *options, const uint8_t *reco
     if (at + 1 != n)
         return REPLICA_E_CORRUPT;
 
-    /* The code of a cache time relies on the state of a shared mount. */
-    if (decoded.cache_time_ms != 0 && !decoded.shared)
+    if (!mount_options_are_storable(&decoded))
         return REPLICA_E_CORRUPT;
 
     *options = decoded;

@@ -137,5 +137,7 @@ size_t mount_options_encode(const struct node_mount_options *options,
                             uint8_t ret_record[MOUNT_OPTIONS_RECORD_MAX]);
 /* Sets the options that a record names, and skips those of a later release. Errors: CORRUPT. */
 int mount_options_decode(struct node_mount_options *options, const uint8_t *record, size_t n);
+/* Whether mount_options_decode would accept the record of these options. */
+bool mount_options_are_storable(const struct node_mount_options *options);
 
 #endif

@@ -426,6 +426,8 @@ static int replay_journal(struct restoring *restoring, const struct mount_journa
     rv = mount_journal_each(journal, add_to_batch, restoring);
     if (rv == 0)
         rv = restore_batch(restoring);
+    if (rv == 0 && !mount_options_are_storable(&restoring->mount->options))
+        rv = REPLICA_E_CORRUPT;
     if (rv == 0)
         rv = mount_handles_check_restored(restoring->mount);
     inodes->memory.is_bulk = false;

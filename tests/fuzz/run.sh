@@ -20,6 +20,7 @@ if [ "${2:-}" = --keep ]; then
     ls -tr smallest | head -n 24 | while read -r input; do mv "smallest/$input" "$known"; done # each was chosen for what those before lack
 else
     [ -d "$known" ] || known=
-    "$target" -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-3}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
+    # libFuzzer's own code for a failure is 77, which CTest would report as a skip.
+    "$target" -error_exitcode=1 -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-3}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
         -seed=$((${REMORA_SEED:-0} % 2147483647)) "$found" ${known:+"$known"}
 fi

@@ -370,7 +370,8 @@ static void pause_run(struct reclaim_run *run, uint64_t until_ms, struct gossip_
     update->again = true;
 }
 
-/* A scan before this time may miss what other nodes show, or the open files of a mount that has yet to resume. */
+/* A scan before this time may miss what other nodes show, or the open files of a mount that has yet to
+ * resume. */
 static uint64_t first_valid_scan_ms(const struct gossip_retention *retention)
 {
     for (size_t i = 0; i < retention->table->n && !REPLICA_MUTANT(FREE_RIGHT_AFTER_RESTART); i++)

@@ -142,7 +142,7 @@ struct retention_purges {
 struct gossip_retention {
     /* The owner sets these before retention_open. All pointers are borrowed. */
     struct replica_id self;
-    bool is_standalone; /* GOSSIP_BEGIN_ALONE */
+    bool is_standalone; /* It began alone and without a key (GOSSIP_BEGIN_ALONE). */
     const struct gossip_running *running;
     struct replica_kv *log, *map;
     struct replica_contents *contents;

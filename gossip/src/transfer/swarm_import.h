@@ -58,8 +58,8 @@ bool swarm_import_pace_is_shared(const struct swarm_fetch *fetch);
 /* The chunks that have to be wanted ahead of a reader to keep the window of downloads full. */
 uint32_t swarm_import_pace_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 
-/* A peer asks this voter to relay a small content, so it cannot deliver it. An import that waits for that peer
- * turns to its next source without waiting for the refusal, and can then relay. */
+/* A peer asks this voter to relay a small content, so it cannot deliver it. An import that waits for that
+ * peer turns to its next source without waiting for the refusal, and can then relay. */
 void swarm_import_withdraw(struct gossip_swarm *swarm, const struct replica_content_id *content,
                            const struct replica_id *asker, struct gossip_update *update);
 

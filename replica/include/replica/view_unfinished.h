@@ -62,7 +62,8 @@ void replica_view_unfinished_set_hook(struct replica_views *views, struct replic
 int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commit_cause cause,
                                    const struct replica_id *commit, uint64_t time_ms,
                                    struct replica_kv_batch *log);
-/* Whether the last such call has frozen nothing, because a rewrite cannot be separated from the other changes. */
+/* Whether the last replica_view_unfinished_freeze has frozen nothing, because it could not separate a rewrite
+ * from the other changes. */
 bool replica_view_unfinished_is_blocking(const struct replica_view *view);
 
 /* The last files of a view that were set aside since it was loaded. */

@@ -676,7 +676,8 @@ const struct cli_verb CLI_VERBS[] = {
      "VOL can be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX, hf://OWNER/NAME or\n"
      "file:///PATH, which the node reads in place with its credentials.\n\n"
      "--timeout also applies to the programs that use the mount: a read whose data is unreachable waits\n"
-     "that long, and then fails. For a mapped file, a failed read is a SIGBUS.",
+     "that long, and then fails. For a mapped file, a failed read is a SIGBUS. By default, reads wait\n"
+     "10 minutes in read-only and scratch mounts, and 30 s in others.",
      MOUNT, 2, 2, cli_verb_mount},
     {"mounts", "", "list the mounts that the node serves", NULL, NULL, 0, 0, cli_verb_mounts},
     {"umount", "DIR", "unmount a volume",

@@ -176,6 +176,10 @@ class Mounts(MachineTest):
         self.assertIn("previous options", output)
         self.assertEqual(self.sh("remora commit -q v; remora cat v f"), "1\n2\n3\n4\n")
 
+    def test_a_failed_restart_is_rolled_back_although_its_streams_are_in_a_mount(self) -> None:
+        log = self.sh("touch m/in; remora up --key ~/missing <m/in >m/log 2>&1 || cat m/log")
+        self.assertRegex(log, "(?s)did not start.*previous options")
+
     def test_a_shell_with_an_open_file_can_replace_a_node_that_has_crashed(self) -> None:
         pid = self.json("remora status")["pid"]
         self.assertEqual(self.sh(f"exec 3>m/f; kill -KILL {pid}; remora up -q; echo 1 >&3; cat m/f"), "1\n")

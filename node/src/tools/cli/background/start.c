@@ -6,6 +6,7 @@
 #include "tools/cli/background/ready.h"
 #include "tools/cli/background/stop.h"
 #include "tools/cli/background/store.h"
+#include "tools/cli/background/streams.h"
 
 #include <assert.h>
 #include <signal.h>
@@ -196,6 +197,18 @@ static int await_and_remember(struct start *start)
     return background_state_remember(start->state, start->options);
 }
 
+static int launch_or_roll_back(struct start *start, const struct background_launch *launch)
+{
+    int code = launch_node(start, launch, &start->wait.pid);
+    if (code != 0)
+        return code;
+
+    code = await_and_remember(start);
+    if (code != 0)
+        roll_back(start);
+    return code;
+}
+
 static int start_next_node(struct start *start)
 {
     struct background_launch launch = {.options = start->options, .stop_ms = start->stop_ms};
@@ -211,13 +224,11 @@ static int start_next_node(struct start *start)
     if (code != 0)
         return code;
 
-    code = launch_node(start, &launch, &start->wait.pid);
-    if (code != 0)
-        return code;
-
-    code = await_and_remember(start);
-    if (code != 0)
-        roll_back(start);
+    /* Only a rollback depends on this, so a failure does not prevent the restart. */
+    const int parked = launch.previous != 0 ? background_streams_park() : -1;
+    code = launch_or_roll_back(start, &launch);
+    if (parked >= 0)
+        background_streams_restore(parked);
     return code;
 }
 

@@ -27,6 +27,18 @@ print("saving", flush=True)
 sys.stdin.read()
 """
 
+# It removes both checkpoints, and saves one of them again under its old name.
+REPLACEMENT = rf"""
+import os, shutil, sys
+top = sys.argv[1]
+shutil.rmtree(top + "/ck-1")
+os.unlink(top + "/ck-2")
+os.mkdir(top + "/ck-1")
+os.write(os.open(top + "/ck-1/shard", os.O_WRONLY | os.O_CREAT), {HALF!r})
+print("saving", flush=True)
+sys.stdin.read()
+"""
+
 # It removes a checkpoint while two binary files are open, of which neither is a save.
 RECORDER = rf"""
 import os, sys, time
@@ -97,6 +109,15 @@ class Cutoff(unittest.TestCase):
         self.assertEqual(self.node.stop(), 0)
         self.assert_save_is_set_aside()
         self.assert_old_checkpoints_stay()
+
+    def test_the_removals_beside_a_rewrite_are_undone(self) -> None:
+        self.start()
+        self.node.cli("put", "v", "-", "/ck-1/sibling", input=GOOD)
+        self.begin_save(self.enterContext(mounted(self.node, "v")), program=REPLACEMENT)
+
+        self.assertEqual(self.node.stop(), 0)
+        self.assert_old_checkpoints_stay()
+        self.assertEqual(self.published("ck-1/sibling"), GOOD)
 
     def test_a_binary_log_and_a_synced_file_are_committed_with_the_removals(self) -> None:
         self.start()

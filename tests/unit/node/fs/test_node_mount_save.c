@@ -143,6 +143,19 @@ static void a_new_binary_file_is_incomplete_unless_it_grows_slowly(void **state)
     assert_true(mount_save_is_incomplete(&save, later_ms));
 }
 
+static void a_restored_file_is_incomplete_until_it_gets_text(void **state)
+{
+    struct mount_save save = begin(MOUNT_SAVE_NEW);
+    (void)state;
+
+    save.end = MIB;
+    write_text(&save, "", START_MS);
+    assert_true(mount_save_is_incomplete(&save, START_MS));
+
+    write_text(&save, "step 1\n", START_MS);
+    assert_false(mount_save_is_incomplete(&save, START_MS));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -153,6 +166,7 @@ int main(void)
         cmocka_unit_test(a_large_new_file_is_stored_again_once_a_minute_at_most),
         cmocka_unit_test(an_open_lock_file_or_an_old_binary_log_delays_no_removal),
         cmocka_unit_test(a_new_binary_file_is_incomplete_unless_it_grows_slowly),
+        cmocka_unit_test(a_restored_file_is_incomplete_until_it_gets_text),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,6 +33,9 @@ void mount_save_open(struct mount_save *save, bool appends)
 /* Progress bars and colors need carriage returns, backspaces and escapes. */
 static void examine_text(struct mount_save *save, const char *data, uint64_t n)
 {
+    if (n > 0)
+        save->is_examined = true;
+
     for (uint64_t i = 0; i < n && i < SAMPLE_MAX && !save->is_binary; i++) {
         const unsigned char byte = (unsigned char)data[i];
         if (byte == '\n' || byte == '\r')
@@ -145,10 +148,13 @@ static bool grows_slowly(const struct mount_save *save)
     return save->end < YOUNG_LOG_MAX && save->written_ms >= save->first_ms + MOUNT_SAVE_PAUSE_MS;
 }
 
-/* Text may be a log that is still too young to be recognized. */
+/* New text may be a log that is still too young to be recognized. */
 bool mount_save_is_incomplete(const struct mount_save *save, uint64_t now_ms)
 {
-    const bool is_text = save->end > 0 && !save->is_binary;
+    if (save->kind == MOUNT_SAVE_REWRITE)
+        return true;
+
+    const bool is_text = save->is_examined && !save->is_binary;
     if (save->kind != MOUNT_SAVE_NEW || is_text || grows_slowly(save))
         return false;
 

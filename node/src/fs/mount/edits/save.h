@@ -37,6 +37,7 @@ struct mount_save {
     uint8_t kind;        /* enum mount_save_kind */
     bool is_log : 1;
     bool is_binary : 1;    /* A write was not text, or not sequential. */
+    bool is_examined : 1;  /* A write has been seen. A restart forgets the earlier ones. */
     bool has_line : 1;     /* A write has ended a line. */
     bool is_published : 1; /* A commit has taken the file while it was open. */
     bool was_withheld : 1; /* A background commit has left it out. */
@@ -63,7 +64,7 @@ bool mount_save_is_withheld(const struct mount_save *save, uint64_t now_ms);
 bool mount_save_is_busy(const struct mount_save *save, uint64_t now_ms);
 /* Whether the file may be the successor of files that have been removed. */
 bool mount_save_delays_removals(const struct mount_save *save, uint64_t now_ms);
-/* Whether the file is new, and would probably be useless if it got no further writes. */
+/* Whether the file is being saved, and would probably be useless if it got no further writes. */
 bool mount_save_is_incomplete(const struct mount_save *save, uint64_t now_ms);
 
 #endif

@@ -14,7 +14,7 @@ struct cutoff {
     void (*done)(struct node_mounts *mounts);
 };
 
-/* Adds the incomplete files that no commit has taken, and returns whether any file is incomplete. A file that
+/* Adds the incomplete new files that no commit has taken, and returns whether any file is incomplete. A file that
  * other nodes already see gains nothing by losing its end, and may be a log in a binary format. */
 static bool find_incomplete(struct node_mount *mount, struct replica_path_set *paths)
 {
@@ -36,7 +36,8 @@ static bool find_incomplete(struct node_mount *mount, struct replica_path_set *p
             continue;
 
         is_found = true;
-        if (!save.is_published && mount_inodes_path(&mount->inodes, inode, NULL, text, &path) == 0)
+        const bool needs_mark = save.kind == MOUNT_SAVE_NEW && !save.is_published;
+        if (needs_mark && mount_inodes_path(&mount->inodes, inode, NULL, text, &path) == 0)
             (void)replica_path_set_add(paths, path); /* Without memory, the file is committed as it is. */
     }
 
@@ -51,11 +52,10 @@ static int interrupt_saves(void *context, struct replica_view *view, struct repl
 
     const int rv = replica_view_unfinished_interrupt(view, &cutoff->paths, log, &removals_n);
     if (rv == 0 && removals_n > 0)
-        node_log(
-            NODE_LOG_WARNING, "removals_undone",
-            "view=\"%s\" paths=%llu text=\"the node stopped while a program was saving a new file, so the "
-            "files whose removal was waiting for that save stay\"",
-            replica_view_info(view)->options.label, (unsigned long long)removals_n);
+        node_log(NODE_LOG_WARNING, "removals_undone",
+                 "view=\"%s\" paths=%llu text=\"the node stopped while a program was saving a file, so the "
+                 "files whose removal was waiting for that save stay\"",
+                 replica_view_info(view)->options.label, (unsigned long long)removals_n);
     return rv;
 }
 

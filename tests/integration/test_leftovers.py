@@ -2,12 +2,14 @@
 import errno
 import glob
 import os
+import signal
+import subprocess
 import unittest
 
 import remora
 from csi import MANY_WRITERS, NAMES, NEEDS
 from fleet import Program, fleet
-from mounting import mounted
+from mounting import FUSE, mounted
 from remora import wait_for
 from shared_mounts import errno_of, read, write
 
@@ -194,6 +196,34 @@ class WithoutKubernetes(unittest.TestCase):
         self.node.cli("mount", "v", self.top)
         self.assertFalse(os.path.exists(f"{self.top}/model"))
         self.assertEqual([read(path) for path in glob.glob(f"{self.top}/lost+found-*/model")], [b"torn"])
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse and root")
+class KilledRun(unittest.TestCase):
+    def test_a_job_that_was_killed_with_its_node_does_not_overwrite_its_retry(self):
+        """The open log keeps the dead job's mount alive, so the next node resumes that mount."""
+        cluster = self.enterContext(remora.Cluster(1))
+        voter, node = cluster[1], cluster.add("cache", "--background-commit", "3600").start()
+        node.wait_cluster()
+
+        top = f"{cluster.directory}/top"
+        script = f"cd {top}; exec 3>>log; echo 1 >&3; printf old >model; echo saved; read -r line"
+        command = node.program, "--socket", node.socket, "run", "-v", f"v:{top}:create:commit=auto", "--", "sh", "-c", script
+        job = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True))
+        self.assertEqual(job.stdout.readline(), b"saved\n")
+
+        node.kill()
+        os.killpg(job.pid, signal.SIGKILL)
+        voter.cli("put", "v", "-", "/model", input=b"new")
+
+        node.start().wait_cluster()
+        with node.api() as api:
+            wait_for("the mount has not ended", lambda: not api.call("mount.list")["mounts"])
+        self.assertEqual(node.stop(), 0)
+
+        self.assertEqual(voter.cli("cat", "v", "model").stdout, b"new")
+        aside = min(voter.cli("ls", "v").stdout.decode().split())
+        self.assertEqual(voter.cli("cat", "v", f"{aside}/model").stdout, b"old")
 
 
 if __name__ == "__main__":

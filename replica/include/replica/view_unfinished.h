@@ -37,7 +37,7 @@ int replica_view_unfinished_mark(struct replica_view *view, struct replica_path 
 /* Keeps the files as they are now for the next commit, even if they are rewritten before it. Without this, a file that is
  * saved again and again might be unfinished at every commit. */
 void replica_view_unfinished_seal(struct replica_view *view, struct replica_kv_batch *log);
-/* A save of new files can never be completed. Marks the files, and undoes the removals that were waiting for
+/* A save can never be completed. Marks its new files, and undoes the removals that were waiting for
  * the save, because they may be those of the last complete checkpoint. */
 int replica_view_unfinished_interrupt(struct replica_view *view, const struct replica_path_set *files,
                                       struct replica_kv_batch *log, uint64_t *ret_removals_n);

@@ -19,7 +19,9 @@ void mount_leftover_mark_all(struct node_mounts *mounts)
 /* A job that is killed together with its node keeps its mount alive, because it cannot close its files. */
 static bool has_ended_on_resuming(const struct node_mount *mount)
 {
-    return mount->is_lent && mount->resumed_ms != 0 && node_now_ms() < mount->resumed_ms + EXIT_MS;
+    const bool has_ended_with_job = mount->is_lent && mount->state == MOUNT_LIVE;
+
+    return has_ended_with_job && mount->resumed_ms != 0 && node_now_ms() < mount->resumed_ms + EXIT_MS;
 }
 
 /* Other mounts have requested their last commit by now. A restored mount without a picture was never resumed. */

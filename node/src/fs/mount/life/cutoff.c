@@ -14,8 +14,8 @@ struct cutoff {
     void (*done)(struct node_mounts *mounts);
 };
 
-/* Adds the incomplete new files that no commit has taken, and returns whether any file is incomplete. A file that
- * other nodes already see gains nothing by losing its end, and may be a log in a binary format. */
+/* Adds the incomplete new files that no commit has taken, and returns whether any file is incomplete. A file
+ * that other nodes already see gains nothing by losing its end, and may be a log in a binary format. */
 static bool find_incomplete(struct node_mount *mount, struct replica_path_set *paths)
 {
     struct mount_writable files;

@@ -111,9 +111,10 @@ class Leftovers(unittest.TestCase):
             cache.cli("commit", "v", "--label", "work")
             assert_files(cluster.nodes, "v", {"/draft": b"not committed"})
             cache.cli("tag", "v", "t", check=2)
-            purge = cluster[1].cli("purge", "v", "/secret", "--force", check=4 if release == RELEASE_0_2 else 0)
+            purge = cluster[1].cli("purge", "v", "/secret", "--force", check=4)
+            self.assertIn(b"volume abandoned was not fully searched", purge.stderr)
+            self.assertEqual(b"unrecorded-readers: offline" in purge.stdout, release == RELEASE_0_2)
             if release == RELEASE_0_2:
-                self.assertIn(b"unrecorded-readers: offline", purge.stdout)
                 cluster[1].cli("cluster", "forget", "unrecorded-readers")
             wait_complete(cluster[1])
             self.assertEqual([path for node in cluster.nodes for path in found(node, secret)], [])

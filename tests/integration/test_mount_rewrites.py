@@ -178,6 +178,12 @@ class Ordinary(Mounted):
 class Shared(Ordinary):
     OPTIONS = ("--shared",)
 
+    def test_a_redirection_publishes_its_new_file_at_once(self) -> None:
+        """Another rank may open the log before a timer has committed its first line."""
+        with self.open("log") as log:
+            self.addCleanup(os.close, os.dup(log.fileno()))
+        self.assertEqual(self.published("log"), b"")
+
     def test_an_unlock_releases_a_rewrite(self) -> None:
         self.commit_good("model")
         lock = self.open("lock")

@@ -491,8 +491,7 @@ bool mount_saves_note_shared_flush(fuse_req_t req, const struct mount_handle *ha
             return false;
 
         /* A new file has no version to protect, so its writer may publish it by closing a copy. */
-        const bool must_be_last = save.kind == MOUNT_SAVE_REWRITE || save.written_ms == 0;
-        if (closer == MOUNT_CLOSER_OPENER && must_be_last &&
+        if (closer == MOUNT_CLOSER_OPENER && save.kind == MOUNT_SAVE_REWRITE &&
             find_copy(mount, inode, thread) == MOUNT_COPY_CERTAIN)
             return false;
     } else if (is_bystander(handle, mount, &save, thread)) {

@@ -9,7 +9,6 @@
 #include "sim/bucket.h"
 #include "sim/heap.h"
 #include "transfer/swarm.h"
-#include "transfer/swarm_recent.h"
 #include "volume/quorum/voter/quorum_voter.h"
 
 #include <stdio.h>
@@ -134,7 +133,6 @@ static void count_tables(struct age_result *result, size_t voter, const struct w
         {"subscribers", peer->replication.subscribers.n, 0},
         {"swarm peers", swarm->peers.n, AGE_VOTERS - 1},
         {"swarm ledgers", swarm->ledgers.n, model->large_contents},
-        {"recent contents", swarm->differences.recent->files.n, SWARM_RECENT_MAX},
         {"fetches", swarm->fetches.n, 0},
         {"uploads", swarm->uploading_n + swarm->runs_n + swarm->queued_n + swarm->unheard.n, 0},
         {"wishes", swarm->wishes_n[0] + swarm->wishes_n[1] + swarm->silent_n, 0},
@@ -167,18 +165,9 @@ void census_take(struct age *age, const struct age_model *model)
     }
 }
 
-/* This cache grows up to a limit that no run reaches, so its entries are counted instead of weighed. */
-static void drop_recent_contents(struct gossip_swarm *swarm)
-{
-    swarm_recent_close(swarm);
-    swarm->differences.recent = NULL;
-}
-
 void census_weigh(struct age *age, uint64_t ret_bytes[AGE_VOTERS])
 {
     for (size_t voter = 0; voter < AGE_VOTERS; voter++) {
-        drop_recent_contents(world_peer(age->world, voter)->swarm);
-
         const uint64_t before = heap_in_use();
         world_node_crash(age->world, voter, true);
         const uint64_t after = heap_in_use();

@@ -317,6 +317,29 @@ static void a_missing_base_is_counted_and_leaves_no_record(void **state)
     assert_int_equal(status_of(VOTER).whole_bytes[REPLICA_WHOLE_RECEIVER_LACKS_BASE], LARGE);
 }
 
+static void only_the_sketches_of_absent_contents_expire(void **state)
+{
+    const uint32_t lifetime_ms = 60000;
+    const struct gossip_peer *trainer = world_peer(t.world, TRAINER);
+    (void)state;
+    trainer->swarm->options.recent_ms = lifetime_ms;
+    const struct replica_content_id early = offer("a");
+    const struct replica_content_id late = offer("b");
+
+    world_run_for(t.world, 5000);
+    assert_int_equal(replica_contents_remove(trainer->contents, &early), 0);
+    world_run_for(t.world, lifetime_ms / 2);
+    assert_non_null(swarm_recent_find(trainer->swarm, NULL, &early));
+
+    world_run_for(t.world, lifetime_ms);
+    assert_null(swarm_recent_find(trainer->swarm, NULL, &early));
+    assert_non_null(swarm_recent_find(trainer->swarm, NULL, &late));
+
+    assert_int_equal(replica_contents_remove(trainer->contents, &late), 0);
+    world_run_for(t.world, lifetime_ms);
+    assert_null(swarm_recent_find(trainer->swarm, NULL, &late));
+}
+
 static void a_busy_volume_displaces_only_its_own_sketches(void **state)
 {
     const struct replica_content_id kept = offer("model");
@@ -353,6 +376,7 @@ int main(void)
         TEST(a_late_server_finds_its_base_by_contents_after_restarts),
         TEST(a_sketch_matches_nothing_in_another_volume),
         TEST(a_missing_base_is_counted_and_leaves_no_record),
+        TEST(only_the_sketches_of_absent_contents_expire),
         TEST(a_busy_volume_displaces_only_its_own_sketches),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -36,6 +36,7 @@ struct gossip_swarm_options {
     uint32_t request_ms_min; /* least deadline of a request; 2000 */
     uint32_t stalled_ms;     /* without any progress: a visible state; 10000 */
     uint32_t search_ms;      /* between searches for holders; 1000, backing off to 10000 */
+    uint32_t recent_ms;      /* the longest time that the sketch of an absent content stays indexed; a day */
 };
 void gossip_swarm_options_default(struct gossip_swarm_options *options);
 

@@ -22,6 +22,7 @@ void gossip_swarm_options_default(struct gossip_swarm_options *options)
         .request_ms_min = 2000,
         .stalled_ms = 10000,
         .search_ms = 1000,
+        .recent_ms = 24 * 3600 * 1000,
     };
 }
 
@@ -85,6 +86,7 @@ static int dispatch(struct gossip_swarm *swarm, const struct gossip_swarm_event 
     switch (event->kind) {
     case GOSSIP_SWARM_EVENT_TIMER:
         leaves_tick(swarm->leaves, update);
+        swarm_recent_expire(swarm);
         return 0;
     case GOSSIP_SWARM_EVENT_MESSAGE:
         return swarm_message(swarm, &event->message, update);

@@ -10,9 +10,10 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define COMMON_MIN 3  /* Fewer common values may be those of a header. */
-#define CHECKS_MAX 24 /* candidates of one search, each of which costs a few reads */
-#define WORDS      (REPLICA_SKETCH_MAX / 64)
+#define COMMON_MIN   3  /* Fewer common values may be those of a header. */
+#define CHECKS_MAX   24 /* candidates of one search, each of which costs a few reads */
+#define EXPIRIES_MAX 16 /* in one step, each of which costs a read */
+#define WORDS        (REPLICA_SKETCH_MAX / 64)
 
 struct recent_value {
     struct replica_slot slot; /* The high half of its hash is the value. */
@@ -47,6 +48,13 @@ struct recent_file *swarm_recent_find(const struct gossip_swarm *swarm, const st
     return NULL;
 }
 
+static void renew_file(struct swarm_recent *recent, struct recent_file *file)
+{
+    file->renewed_ms = recent->running->time.now_ms;
+    replica_list_remove(&recent->expiries, &file->expiry);
+    replica_list_append(&recent->expiries, &file->expiry);
+}
+
 static struct recent_file *insert_file(struct swarm_recent *recent, const struct replica_id *id,
                                        const struct replica_content_id *content, uint64_t seq)
 {
@@ -70,6 +78,7 @@ static struct recent_file *insert_file(struct swarm_recent *recent, const struct
         older = older->next;
     replica_list_insert(&volume->files, older, &file->link);
     recent->seq = replica_max(recent->seq, seq);
+    renew_file(recent, file);
     return file;
 }
 
@@ -79,6 +88,7 @@ static void drop_file(struct swarm_recent *recent, struct recent_file *file)
         replica_table_remove(&recent->values, &file->values[i].slot);
     replica_table_remove(&recent->files, &file->slot);
     replica_list_remove(&recent->uncommitted, &file->uncommitted);
+    replica_list_remove(&recent->expiries, &file->expiry);
     replica_list_remove(&file->volume->files, &file->link);
     if (file->volume->files.n == 0) {
         replica_list_remove(&recent->volumes, &file->volume->link);
@@ -121,6 +131,29 @@ struct recent_file *swarm_recent_add(struct gossip_swarm *swarm, const struct re
     if (recent->files.n == SWARM_RECENT_MAX)
         drop_oldest(recent);
     return insert_file(recent, volume, content, recent->seq + 1);
+}
+
+/* The log needs no change, because the store deletes a content's sketch together with the content. */
+void swarm_recent_expire(struct gossip_swarm *swarm)
+{
+    struct swarm_recent *recent = swarm->differences.recent;
+    if (recent == NULL || recent->running->failed != 0)
+        return;
+    assert(recent->expiries.n == recent->files.n);
+
+    for (size_t i = 0; i < EXPIRIES_MAX && recent->expiries.n > 0; i++) {
+        struct recent_file *file = REPLICA_ITEM(recent->expiries.first, struct recent_file, expiry);
+        if (recent->running->time.now_ms < file->renewed_ms + swarm->options.recent_ms)
+            return;
+
+        swarm->update->reads++;
+        const bool is_stored =
+            replica_contents_state(swarm->contents, &file->content) != REPLICA_CONTENTS_ABSENT;
+        if (is_stored || swarm_fetch_find(swarm, &file->content) != NULL)
+            renew_file(recent, file);
+        else
+            drop_file(recent, file);
+    }
 }
 
 void swarm_recent_set_sketch(struct gossip_swarm *swarm, struct recent_file *file,

@@ -1,5 +1,6 @@
 /* The large contents that this node has recently written or fetched, by volume and by the values of their sketches
- * (replica/sketch.h). An entry outlives its content until the next start, so that a missing base can be reported. */
+ * (replica/sketch.h). An entry may outlive its content, so that a missing base can be reported. It lasts for
+ * `recent_ms`, and is renewed as long as the content is here. A restart drops the entries of absent contents too. */
 #ifndef GOSSIP_SRC_SWARM_RECENT_H
 #define GOSSIP_SRC_SWARM_RECENT_H
 
@@ -17,10 +18,11 @@ struct recent_volume {
 
 struct recent_file {
     struct replica_slot slot;
-    struct replica_link link, uncommitted;
+    struct replica_link link, uncommitted, expiry;
     struct recent_volume *volume;
     struct replica_content_id content;
     uint64_t seq;
+    uint64_t renewed_ms;
     struct recent_value *values;
     size_t values_n;
     uint64_t common[REPLICA_SKETCH_MAX / 64]; /* the sought values that it has; zero between searches */
@@ -36,6 +38,7 @@ struct recent_file {
 struct swarm_recent {
     const struct gossip_running *running;
     struct replica_list volumes, uncommitted;
+    struct replica_list expiries; /* all entries, ordered by renewed_ms */
     struct replica_table files, values;
     uint64_t seq, seed;
 };
@@ -51,11 +54,14 @@ int swarm_recent_open(struct gossip_swarm *swarm, struct replica_kv *log,
                       const struct gossip_running *running, uint64_t seed);
 void swarm_recent_close(struct gossip_swarm *swarm);
 
-/* Both return NULL if the content has no entry. An entry is valid until another is added. volume: NULL finds any. */
+/* Both return NULL if the content has no entry. An entry is valid until another is added, or until the next timer event.
+ * volume: NULL finds any. */
 struct recent_file *swarm_recent_find(const struct gossip_swarm *swarm, const struct replica_id *volume,
                                       const struct replica_content_id *content);
 struct recent_file *swarm_recent_add(struct gossip_swarm *swarm, const struct replica_id *volume,
                                      const struct replica_content_id *content);
+/* Renews or drops some of the entries that are due. This is never urgent, so it requests no timer of its own. */
+void swarm_recent_expire(struct gossip_swarm *swarm);
 /* The first sketch of an entry stays. */
 void swarm_recent_set_sketch(struct gossip_swarm *swarm, struct recent_file *file,
                              const struct replica_sketch *sketch);

@@ -20,7 +20,7 @@
 
 const char *const AGE_VOLUME_NAMES[AGE_VOLUMES] = {"plain", "bucketed"};
 
-/* History and the bucket's periods are shortened from days and hours to minutes. */
+/* History, the lifetime of sketches and the bucket's periods are shortened from days and hours to minutes. */
 static void configure(void *context, size_t node, struct gossip_peer_options *options)
 {
     (void)context;
@@ -28,6 +28,7 @@ static void configure(void *context, size_t node, struct gossip_peer_options *op
         options->self.features |= GOSSIP_MEMBER_EPHEMERAL;
     options->replication.floor_ms = MINUTE_MS;
     options->replication.history_ms = options->replication.history_min_ms = AGE_HISTORY_MS;
+    options->swarm.recent_ms = MINUTE_MS;
     options->bucket.direct_bytes = 32 << 10;
     options->bucket.final_ms = options->bucket.grace_ms = options->bucket.collect_ms = MINUTE_MS;
     options->bucket.archive_ms = MINUTE_MS / 2; /* The oracles compare each point with the whole ledger. */

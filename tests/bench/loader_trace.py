@@ -1,0 +1,62 @@
+"""The format of loaders/*.trace, which record what a real loader has read.
+
+A line is a comment, or consists of words that one space separates:
+
+    file PATH SIZE                    declares the next file; the first one has the number 0
+    THREAD open FILE                  also `close`
+    THREAD read FILE OFFSET LENGTH    one `read` or `pread`
+    THREAD direct FILE OFFSET LENGTH  a read with O_DIRECT; an asynchronous one has a thread of its own
+    THREAD map FILE OFFSET LENGTH     `mmap`; `populate` is the same with MAP_POPULATE
+    THREAD touch FILE OFFSET LENGTH   page faults in the mapping, one page after the other
+    THREAD fadvise-ADVICE FILE OFFSET LENGTH   also `madvise-ADVICE`: random, sequential or willneed
+    wait                              all threads finish the lines above before any continues
+
+The threads run concurrently, each through its own lines. A thread uses its own descriptor and mapping of a
+file if it has one, and otherwise the newest. The time that the loader spent computing is not recorded."""
+import pathlib
+from typing import NamedTuple
+
+DIRECTORY = pathlib.Path(__file__).with_name("loaders")
+
+
+class Step(NamedTuple):
+    thread: int
+    action: str
+    file: int
+    offset: int = 0
+    length: int = 0
+
+    def __str__(self) -> str:
+        words = self[:3] if self.action in ("open", "close") else self
+        return " ".join(map(str, words))
+
+
+class Trace(NamedTuple):
+    files: dict[str, int]  # path → size
+    phases: list[list[Step]]  # A `wait` separates them.
+
+
+def names() -> list[str]:
+    return sorted(path.stem for path in DIRECTORY.glob("*.trace"))
+
+
+def load(name: str) -> Trace:
+    trace = Trace({}, [[]])
+    for line in (DIRECTORY / f"{name}.trace").read_text().splitlines():
+        match line.split():
+            case ["#", *_]:
+                pass
+            case ["file", path, size]:
+                trace.files[path] = int(size)
+            case ["wait"]:
+                trace.phases.append([])
+            case [thread, action, *numbers]:
+                trace.phases[-1].append(Step(int(thread), action, *map(int, numbers)))
+    return trace
+
+
+def save(name: str, comments: list[str], trace: Trace) -> None:
+    head = [f"# {comment}\n" for comment in comments]
+    files = [f"file {path} {size}\n" for path, size in trace.files.items()]
+    phases = ["".join(f"{step}\n" for step in phase) for phase in trace.phases]
+    (DIRECTORY / f"{name}.trace").write_text("".join(head + files) + "wait\n".join(phases))

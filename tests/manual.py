@@ -1,5 +1,5 @@
 """A user reads the README, the concepts and one guide. Checks that these stay short, that the README lists each guide, that each
-guarantee names its tests, and that only the upgrade guides and the guarantees speak of old releases.
+guarantee has tests, and that only the upgrade guide speaks of old releases.
 usage: manual.py   prints the problems, and fails if there are any"""
 import pathlib
 import re
@@ -9,12 +9,9 @@ from collections.abc import Iterator
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORDS_MAX = 4000  # as `wc -w` counts them, with code and tables
 OLD_RELEASE = re.compile(r"\b(?:[Rr]elease|(?:nodes?|voters?|caches?|mounts?) of|older than|upgraded from) 0\.\d\b(?! ?m?s\b)")
-PAGES_WITH_OLD_RELEASES = {"upgrades.md", "earlier-upgrades.md", "guarantees.md"}
-
 
 def read(page: str) -> str:
     return (ROOT / page).read_text(encoding="utf-8")
-
 
 def problems() -> Iterator[str]:
     for guide in sorted(str(path.relative_to(ROOT)) for path in ROOT.glob("docs/guides/*.md")):
@@ -23,14 +20,14 @@ def problems() -> Iterator[str]:
             yield f"{guide}: {words} words with the README and the concepts, but at most {WORDS_MAX} are allowed; shorten it, or split it by job"
         if f"]({guide})" not in read("README.md"):
             yield f"{guide}: the README's table does not list it"
-    for section in read("docs/reference/guarantees.md").split("\n## ")[1:]:
-        if "\nTests: `test_" not in section:
-            yield f'docs/reference/guarantees.md: "{section.splitlines()[0]}" names no test'
+    tests = read("docs/internals/guarantees.md")
+    for title in re.findall(r"^## (.*)", read("docs/reference/guarantees.md"), re.M):
+        if not re.search(rf"^\| \[{re.escape(title)}\]\(.*\) \| `test_", tests, re.M):
+            yield f'docs/internals/guarantees.md: names no test for "{title}"'
     for page in sorted([*ROOT.glob("docs/guides/*.md"), *ROOT.glob("docs/reference/*.md")]):
         found = OLD_RELEASE.search(page.read_text(encoding="utf-8"))
-        if found and page.name not in PAGES_WITH_OLD_RELEASES:
+        if found and page.name != "upgrades.md":
             yield f'{page.relative_to(ROOT)}: "{found[0]}" belongs in the upgrade guide; this page describes the current release'
-
 
 if __name__ == "__main__":
     sys.exit("\n".join(problems()) or 0)

@@ -1,4 +1,4 @@
-"""The limits in docs/reference/limits.md are the values of the constants in the C sources."""
+"""The limits in docs/reference/limits.md and docs/internals/limits.md are the values of the C constants."""
 import re
 import unittest
 
@@ -148,8 +148,10 @@ def numbers(cell: str) -> list[float]:
 
 
 def rows() -> list[tuple[str, str]]:
-    """The key and the second column of each row on the page."""
-    page = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", (guides.DOCS / "reference/limits.md").read_text(encoding="utf-8"))
+    """The key and the second column of each row on the two pages."""
+    pages = [guides.DOCS / part / "limits.md" for part in ("reference", "internals")]
+    text = "".join(page.read_text(encoding="utf-8") for page in pages)
+    page = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", text)
     return [(label.split(";")[0], cell) for label, cell in re.findall(r"^\| (.*?) \|(.*?)\|.*\n(?!\|-)", page, re.M)]
 
 

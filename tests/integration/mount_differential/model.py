@@ -92,7 +92,7 @@ class Reload:
                 and all(self._stays_directory(above) for above in ancestors(path)))
 
     def _stays_directory(self, path: str) -> bool:
-        """A removed directory returns with its last attributes (docs/reference/merging.md). The model knows them only if they have not changed,
+        """A removed directory returns with its last attributes (docs/internals/merge-rule.md). The model knows them only if they have not changed,
         and no other file has had the directory's path in between."""
         if path in self.copy.paths:
             return self.copy.paths[path].kind == stat.S_IFDIR

@@ -143,7 +143,7 @@ static void the_affinity_mask_limits_the_cpus(void **state)
     assert_int_equal(sched_setaffinity(0, sizeof before, &before), 0);
 }
 
-/* The two columns of the table in docs/reference/limits.md, and a small machine with much memory. */
+/* The two columns of the table in docs/internals/limits.md, and a small machine with much memory. */
 static void the_budget_follows_cpus_and_memory(void **state)
 {
     const struct node_budget small = node_resources_budget(64, 512 * MIB),

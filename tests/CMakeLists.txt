@@ -136,7 +136,7 @@ const struct schedule_file SCHEDULES[] = {\n${rows}    {0},\n};\n")
   target_include_directories(remora-sim-mutants PRIVATE ../sim/src)
   target_link_libraries(remora-sim-mutants PRIVATE sim replica_leveldb replica_files PkgConfig::CMOCKA)
   set_target_properties(remora-sim-mutants PROPERTIES RUNTIME_OUTPUT_DIRECTORY $<TARGET_FILE_DIR:remora-sim>)
-  add_labelled_test(sim.mutants sim LABELS full hours COMMAND remora-sim mutants)
+  add_labelled_test(sim.mutants sim LABELS slow long COMMAND remora-sim mutants)
   # The catchers keep their short sizes in the long run, because each has a limit of CPU time.
   set_tests_properties(sim.mutants PROPERTIES ENVIRONMENT_MODIFICATION REMORA_TEST_LONG=unset:)
   # One that nobody notices is told, too: what this test looks at has nothing to do with it.

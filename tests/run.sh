@@ -9,7 +9,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 SHORT_PARTS="quick lint release older asan"
-GATE_PARTS="headers seeds mutants tsan slow differential slow-disk older clouds jobs systems portable kernel"
+GATE_PARTS="headers seeds tsan slow differential slow-disk older clouds jobs systems portable kernel"
 FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz arm64"
 FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems ecosystem"
 QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
@@ -88,17 +88,12 @@ run_part() {
             check release -LE 'unit|integration|feature' -E '^sim.mutants$' # Unit tests and mutants have only one size.
         else
             except=quick
-            export REMORA_SEEDS_CI=1
             check release
         fi
         ;;
     seeds)
-        export REMORA_SEEDS_CI=1
+        export REMORA_SIM_SEEDS=500
         check release -R '^sim.seeds$'
-        ;;
-    mutants)
-        build release
-        ctest --test-dir build/release --output-on-failure --no-tests=error -R '^sim.mutants$'
         ;;
     slow)
         use_previous_release

@@ -1,4 +1,5 @@
 """`remora bench`: what it measures, what it says when it cannot, and the bounds on what it uses."""
+# Labels: gate
 import contextlib
 import json
 import os

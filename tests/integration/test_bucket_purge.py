@@ -1,5 +1,5 @@
 """`remora purge` on volumes with a bucket: afterwards no object has the data, and recovery still works."""
-# Labels: gate slow-disk profiles clouds
+# Labels: slow-disk profiles clouds
 import contextlib
 import os
 import unittest

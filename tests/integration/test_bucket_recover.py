@@ -1,5 +1,5 @@
 """`volume recover`, and reading a bucket without Remora."""
-# Labels: gate profiles clouds
+# Labels: profiles clouds
 import contextlib
 import json
 import os

@@ -1,4 +1,5 @@
 """--timeout limits the time without progress: a command outlasts it while data arrives, and waits for a node that is still joining."""
+# Labels: gate
 import os
 import subprocess
 import sys

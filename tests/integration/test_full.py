@@ -1,6 +1,6 @@
 """A full disk is refused by name (exit 5), the node keeps serving what it has, and goes on by itself when there is room again. Real file
 systems of a fixed size: needs root to mount them."""
-# Labels: gate timed long
+# Labels: timed long
 import json
 import os
 import random

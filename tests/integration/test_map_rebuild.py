@@ -1,5 +1,4 @@
 """While a node rebuilds a volume's map from its log, a call with a timeout waits for the map."""
-# Labels: gate
 import concurrent.futures
 import pathlib
 import shutil

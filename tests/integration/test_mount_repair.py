@@ -1,5 +1,5 @@
 """After a damaged copy has been replaced, a mount returns the right bytes, whatever the kernel had cached of that copy."""
-# Labels: gate slow-disk
+# Labels: slow-disk
 import mmap
 import os
 import sys

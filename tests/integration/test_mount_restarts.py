@@ -1,5 +1,5 @@
 """Programs work in a mount while its node is killed, restarted and upgraded, and notice only pauses."""
-# Labels: gate timed hours
+# Labels: timed hours
 import importlib.util
 import os
 import random

@@ -1,5 +1,5 @@
 """`remora purge`: afterwards no file of any store has the data."""
-# Labels: gate slow-disk
+# Labels: slow-disk
 import concurrent.futures
 import glob
 import json

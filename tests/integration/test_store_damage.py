@@ -1,6 +1,6 @@
 """Every kind of file in a data directory (docs/internals/storage-format.md), damaged in every way while its node is down: cut off, emptied, a bit flipped,
 removed, or swapped for an older one. The node names it and does not start, or everybody goes on reading the right bytes."""
-# Labels: gate slow-disk long
+# Labels: slow-disk long
 import contextlib
 import glob
 import os

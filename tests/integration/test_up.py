@@ -1,5 +1,4 @@
 """`remora up`, `down` and `status`, for an ordinary user who sets no option."""
-# Labels: gate
 import json
 import os
 import unittest

@@ -1,5 +1,4 @@
 """`remora up`, `down` and `status` on a node whose cluster loses its voters."""
-# Labels: gate
 import os
 import shlex
 import unittest

@@ -1,5 +1,4 @@
 """A bare `remora up` begins an empty cluster only if nothing on the machine points to an existing one."""
-# Labels: gate
 import os
 import re
 import subprocess

@@ -1,5 +1,5 @@
 """Who votes changes: volumes grow with the cluster, dead voters are replaced, nodes leave, and nothing that was acknowledged is lost."""
-# Labels: gate long
+# Labels: long
 import json
 import re
 import shutil

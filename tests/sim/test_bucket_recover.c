@@ -1,5 +1,5 @@
 /* Recovery of a volume from its bucket, by another cluster. */
-/* Labels: gate */
+/* Labels: slow */
 #include "gossip/answer.h"
 #include "gossip/bucket_recover.h"
 #include "point_support.h"

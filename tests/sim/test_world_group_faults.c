@@ -1,5 +1,5 @@
 /* Group commits under faults of members, voters and the control log. The oracles check that each is all or nothing. */
-/* Labels: gate */
+/* Labels: slow */
 #include "group_support.h"
 
 #include "trials.h"

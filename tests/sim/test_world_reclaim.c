@@ -1,5 +1,5 @@
 /* Retention per volume, and voters that free history when they are full. */
-/* Labels: gate */
+/* Labels: slow */
 #include "bucket_support.h"
 
 #include "peer/peer.h"

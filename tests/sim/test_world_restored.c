@@ -1,7 +1,7 @@
 /* All voters go back to an older snapshot while a cache survives. The cache follows them and keeps its former
  * state in a rescue. A lying voter cannot make a healthy cache do that: the oracles fail any other world in
  * which a rescue is opened. */
-/* Labels: gate */
+/* Labels: slow */
 #include "change_support.h"
 
 #include "peer/peer.h"

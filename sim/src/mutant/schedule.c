@@ -7,10 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define RUN_S_MAX 120
+#define CPU_S_MAX 120
 #define SAID_MAX  (64 * 1024) /* of what the test printed, from its begin */
 
 static const struct schedule_file *find_file(const char *test)
@@ -31,7 +32,12 @@ static void run_in_child(const char *test, int output)
 {
     dup2(output, STDOUT_FILENO);
     dup2(output, STDERR_FILENO);
-    alarm(RUN_S_MAX);
+
+    /* Some mutants make a test loop for ever. The limit counts CPU time, so that a busy machine cannot change
+     * the verdict. */
+    if (setrlimit(RLIMIT_CPU, &(struct rlimit){.rlim_cur = CPU_S_MAX, .rlim_max = CPU_S_MAX}) != 0)
+        abort();
+
     if (!schedule_is_known(test)) {
         printf("there is no test %s\n", test);
         fflush(stdout);

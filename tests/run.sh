@@ -8,7 +8,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-SHORT_PARTS="quick lint release older asan"
+SHORT_PARTS="quick lint release asan"
 GATE_PARTS="headers seeds tsan slow differential slow-disk older clouds jobs systems portable kernel"
 FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz arm64"
 FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems ecosystem"
@@ -55,13 +55,15 @@ check() {
         sed -n 's|^ *Test *#[0-9]*: \(.*\)|0/0 Test: \1\nskipped: sh tests/run.sh full|p' >>$log
 }
 
-use_previous_release() {
-    REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh $PREVIOUS_RELEASE)}
-    export REMORA_PREVIOUS
-
-    [ $gate$full != nono ] || return 0 # The short run has no time to build a second release.
+use_last_release() {
     REMORA_0_5=${REMORA_0_5:-$(sh tests/older.sh $LAST_RELEASE)}
     export REMORA_0_5
+}
+
+use_previous_release() {
+    use_last_release
+    REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh $PREVIOUS_RELEASE)}
+    export REMORA_PREVIOUS
 }
 
 # tests_using WORDS: prints the integration tests that contain one of these words. Both lists are separated by "|".
@@ -82,6 +84,7 @@ run_part() {
         { [ $full = yes ] || git diff --name-only --diff-filter=d $LAST_RELEASE -- '*.c'; } | xargs sh tests/lint.sh
         ;;
     release)
+        use_last_release
         build release
         build_ahead asan short
         if [ $full = yes ]; then
@@ -145,9 +148,7 @@ run_part() {
         ;;
     older)
         use_previous_release
-        build_ahead asan short
-        files=test_previous
-        [ $gate = no ] || files=$(tests_using 'needs_previous|PREVIOUS|needs_0_5')
+        files=$(tests_using 'needs_previous|PREVIOUS|needs_0_5')
         if [ $full = yes ]; then
             REMORA_0_2=${REMORA_0_2:-$(sh tests/older.sh d3faa193)}
             REMORA_0_3=${REMORA_0_3:-$(sh tests/older.sh 17988280)}

@@ -1,4 +1,4 @@
-"""The programs of earlier releases, and what the tests of upgrades share. `sh tests/run.sh older` builds those programs."""
+"""The programs of earlier releases, and what the tests of upgrades share. `tests/run.sh` builds those programs."""
 import json
 import os
 import subprocess
@@ -8,7 +8,7 @@ PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 needs_previous = unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh gate older")
 
 RELEASE_0_5 = os.environ.get("REMORA_0_5")
-needs_0_5 = unittest.skipIf(RELEASE_0_5 is None, "needs the release 0.5: sh tests/run.sh gate older")
+needs_0_5 = unittest.skipIf(RELEASE_0_5 is None, "needs the release 0.5: sh tests/run.sh release")
 
 # The nodes of these releases are refused.
 RELEASE_0_2, RELEASE_0_3 = os.environ.get("REMORA_0_2"), os.environ.get("REMORA_0_3")

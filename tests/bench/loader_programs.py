@@ -118,6 +118,21 @@ def read_table(top: str) -> None:
     pyarrow.parquet.read_table(f"{top}/table.parquet")
 
 
+def make_wide_parquet(top: str) -> None:
+    import pyarrow.parquet
+
+    parts = embeddings().reshape(8, -1)
+    columns = {f"part{number}": part for number, part in enumerate(parts)}
+    pyarrow.parquet.write_table(pyarrow.table(columns), f"{top}/table.parquet", use_dictionary=False)
+
+
+def read_wide_column(top: str) -> None:
+    """PyArrow reads one of eight equal columns, in ranges of 4 MiB."""
+    import pyarrow.parquet
+
+    pyarrow.parquet.read_table(f"{top}/table.parquet", columns=["part2"])
+
+
 def make_lance(top: str) -> None:
     import lance
 
@@ -217,6 +232,7 @@ LOADERS = {
     "runai-threads": Loader(make_shards, stream_with_threads, ["runai-model-streamer"]),
     "gguf": Loader(make_gguf, run_llama, ["llama.cpp"]),
     "parquet-column": Loader(make_parquet, read_column, ["pyarrow"]),
+    "parquet-wide": Loader(make_wide_parquet, read_wide_column, ["pyarrow"]),
     "parquet-all": Loader(make_parquet, read_table, ["pyarrow"]),
     "lance": Loader(make_lance, take_rows, ["pylance"]),
     "hdf5": Loader(make_hdf5, read_slice, ["h5py"]),

@@ -3,6 +3,7 @@ import os
 import re
 import unittest
 
+import guides
 import overview
 import remora
 
@@ -112,6 +113,34 @@ class Groups(unittest.TestCase):
     def test_the_options_of_a_node_are_grouped(self) -> None:
         for command in "node", "up":
             self.assertIn("\nCluster and network:\n  --join ", remora.run("help", command).stdout.decode())
+
+
+class Modes(unittest.TestCase):
+    """A user who has learnt a mode in one place recognizes it in the others."""
+
+    def setUp(self) -> None:
+        self.run_modes = self.modes_of("run", r":(?:commit=)?")
+
+    def modes_of(self, command: str, prefix: str = "") -> dict[str, str]:
+        text = remora.run("help", command).stdout.decode()
+        listed = re.findall(rf"^  {prefix}([a-z-]+)(?:=S)?  +(.*)", text, re.M)
+        return {mode: words.removesuffix(" (the default)") for mode, words in listed}
+
+    def test_mount_and_the_manual_have_the_words_of_run(self) -> None:
+        mount = remora.run("help", "mount").stdout.decode()
+        page = (guides.DOCS / "reference/mount.md").read_text(encoding="utf-8")
+        manual = re.sub(r"\[(.*?)\]\(.*?\)", r"\1", page).lower()
+
+        for mode in "ro", "auto", "shared", "cache-time", "follow", "scratch", "preload", "verify":
+            self.assertIn(self.run_modes[mode], mount)
+            self.assertIn(self.run_modes[mode].lower(), manual)
+        self.assertIn(self.run_modes["success"], manual)
+
+    def test_mounts_has_the_words_of_run(self) -> None:
+        listed = self.modes_of("mounts")
+
+        for mode in "ro", "auto", "success", "shared", "scratch":
+            self.assertEqual(listed[mode], self.run_modes[mode])
 
 
 if __name__ == "__main__":

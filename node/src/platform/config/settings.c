@@ -102,13 +102,8 @@ static const struct setting SETTINGS[] = {
      "do not prefetch the other files of a directory that a program reads through"},
 
     {"mount", MOUNT, AT(mounts), 0, 0, "VOL:DIR[:ro][:sub=P][,...]",
-     "mount a volume at DIR while the node runs; with shared, closed files are visible in all shared mounts "
-     "at once, and cache-time=S caches their attributes and names; "
-     "with commit=manual, only `remora commit` publishes changes, and with scratch, nothing does; "
-     "with follow or follow=warm, the mount reloads after each commit; with preload, the open of a large "
-     "file "
-     "waits until it is local; with verify, the mount checks every read against the file's hash "
-     "(repeatable)"},
+     "mount a volume at DIR while the node runs. The modes of `remora mount` follow DIR: :shared, "
+     ":cache-time=S, :commit=manual, :follow, :follow=warm, :scratch, :preload and :verify (repeatable)"},
     {"mountd", SOCKET, AT(mountd), 0, 0, "PATH",
      "the socket of remora-mountd, which mounts and enables passthrough for an unprivileged node (default: "
      "none)"},

@@ -3,6 +3,7 @@
 #include "tools/cli/audit/audit.h"
 #include "tools/cli/background/commands.h"
 #include "tools/cli/cluster/store.h"
+#include "tools/cli/mount/modes.h"
 #include "tools/cli/volume/refresh.h"
 
 #define END                                                                                                  \
@@ -323,24 +324,48 @@ static const struct cli_option CHECKOUT[] = {
     LOCAL,
     END,
 };
+
+/* clang-format off */
+#define RUN_MODES \
+    "These options can follow VOL:DIR, as in -v runs:/runs:create:commit=auto:\n" \
+    "  :ro              " CLI_MODE_READ_ONLY "\n" \
+    "  :commit=success  " CLI_MODE_SUCCESS " (the default)\n" \
+    "  :commit=manual   the same as success, unlike in `remora mount`\n" \
+    "  :commit=auto     " CLI_MODE_AUTO "\n" \
+    "  :shared          " CLI_MODE_SHARED "\n" \
+    "  :cache-time=S    " CLI_MODE_CACHE_TIME "\n" \
+    "  :follow          " CLI_MODE_FOLLOW "\n" \
+    "  :follow=warm     the same, but " CLI_MODE_WARM "\n" \
+    "  :scratch         " CLI_MODE_SCRATCH "\n" \
+    "  :preload         " CLI_MODE_PRELOAD "\n" \
+    "  :verify          " CLI_MODE_VERIFY "\n" \
+    "  :timeout=S       wait this long for data that is unreachable, instead of --timeout\n" \
+    "  :sub=PATH        mount only this subdirectory\n" \
+    "  :create          create the volume if it does not exist\n"
+
+#define MOUNTS_MODES \
+    "The column MODE has the words of `remora mount` and `remora run`. These apply to writes:\n" \
+    "  ro       " CLI_MODE_READ_ONLY "\n" \
+    "  auto     " CLI_MODE_AUTO "\n" \
+    "  manual   " CLI_MODE_MANUAL "\n" \
+    "  success  " CLI_MODE_SUCCESS "\n" \
+    "  shared   " CLI_MODE_SHARED "\n" \
+    "  scratch  " CLI_MODE_SCRATCH "\n" \
+    "  held     `remora hold` has paused the commits of an auto mount"
+/* clang-format on */
+
 static const struct cli_option MOUNT[] = {
-    {0, "read-only", CLI_FLAG, NULL, "reject all writes"},
+    {0, "read-only", CLI_FLAG, NULL, CLI_MODE_READ_ONLY},
     {0, "ro", CLI_FLAG, NULL, "alias for the previous option"},
-    {0, "scratch", CLI_FLAG, NULL,
-     "accept writes, also in a tag or a URL, but keep them local and drop them at unmount"},
+    {0, "scratch", CLI_FLAG, NULL, CLI_MODE_SCRATCH},
     {0, "uid", CLI_NUMBER, "U", "show all files as owned by this user"},
     {0, "gid", CLI_NUMBER, "G", "show all files as owned by this group"},
-    {0, "shared", CLI_FLAG, NULL,
-     "commit each closed file and each change of a name, and show those of other shared mounts at once"},
-    {0, "cache-time", CLI_TEXT, "DURATION",
-     "with --shared, cache attributes and existing names for this long, such as 1s"},
-    {0, "commit", CLI_TEXT, "auto|manual",
-     "commit every few seconds and at unmount (default), or only on `remora commit`"},
-    {0, "follow", CLI_OPTIONAL, NULL,
-     "reload after each commit, or when the tag moves; with --follow=warm, once the new files are local"},
-    {0, "preload", CLI_FLAG, NULL,
-     "in a read-only mount, fetch a large file when it is opened, to read it at local speed"},
-    {0, "verify", CLI_FLAG, NULL, "check every read against the file's hash, which is slower"},
+    {0, "shared", CLI_FLAG, NULL, CLI_MODE_SHARED},
+    {0, "cache-time", CLI_TEXT, "DURATION", CLI_MODE_CACHE_TIME ", such as 1s"},
+    {0, "commit", CLI_TEXT, "auto|manual", "auto (the default): " CLI_MODE_AUTO "; manual: " CLI_MODE_MANUAL},
+    {0, "follow", CLI_OPTIONAL, NULL, CLI_MODE_FOLLOW "; with --follow=warm, " CLI_MODE_WARM},
+    {0, "preload", CLI_FLAG, NULL, CLI_MODE_PRELOAD},
+    {0, "verify", CLI_FLAG, NULL, CLI_MODE_VERIFY ", which is slower"},
     {0, "fuse-fd", CLI_NUMBER, "N", "serve this /dev/fuse descriptor, which is already mounted at DIR"},
     END,
 };
@@ -658,23 +683,17 @@ const struct cli_verb CLI_VERBS[] = {
      "read.",
      NULL, 1, -1, cli_verb_evict},
     {"run", "-v VOL:DIR[:...]... [--] COMMAND...", "run a program with volumes mounted for it",
-     "VOL:DIR can be followed by :ro, :sub=PATH, :commit=success, auto or manual, :preload, :follow or\n"
-     ":follow=warm, :shared, :verify, and :timeout=S. A read whose data is unreachable waits for that\n"
-     "timeout, or else for --timeout. With :shared, a closed file is visible at once in all shared mounts,\n"
-     "as a job on several machines expects; :cache-time=1s makes its lookups cheaper. :create creates the\n"
-     "volume if it does not exist.\n\n"
+     RUN_MODES
+     "\n"
+     "After a failure in the mode success, the changes stay on this machine, under a label that the last\n"
+     "line of output names. For checkpoints that survive a preemption, use :commit=auto or :shared.\n\n"
      "VOL can be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX, hf://OWNER/NAME or\n"
      "file:///PATH, which the node reads in place with its credentials. On a terminal, the last row shows\n"
      "the progress of a slow download; --quiet omits it.\n\n"
-     "URLs and tags are read-only. If a program writes temporary files beside its data, add :scratch: its\n"
-     "writes then stay on this machine, and end with the run.\n\n"
+     "URLs and tags are read-only. If a program writes temporary files beside its data, add :scratch.\n\n"
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"
-     "By default (:commit=success), the changes are published when the program succeeds, in one commit per\n"
-     "volume, or earlier by `remora commit DIR`. When the program fails, they are kept on this machine,\n"
-     "under a label that the last line of output names. For checkpoints that survive a preemption, use\n"
-     ":commit=auto or :shared, which publish continuously.\n\n"
      "Processes that outlive the program, as after `ray start`, keep the volumes until they end. Only\n"
      ":commit=auto and :shared publish their files.\n\n"
      "With --s3, which needs neither -v nor FUSE, the program's S3 clients read one snapshot of each SOURCE\n"
@@ -699,7 +718,7 @@ const struct cli_verb CLI_VERBS[] = {
      "that long, and then fails. For a mapped file, a failed read is a SIGBUS. By default, reads wait\n"
      "10 minutes in read-only and scratch mounts, and 30 s in others.",
      MOUNT, 2, 2, cli_verb_mount},
-    {"mounts", "", "list the mounts that the node serves", NULL, NULL, 0, 0, cli_verb_mounts},
+    {"mounts", "", "list the mounts that the node serves", MOUNTS_MODES, NULL, 0, 0, cli_verb_mounts},
     {"umount", "DIR", "unmount a volume",
      "Commits the mount's changes, unless it was mounted with --commit manual. The command also works if\n"
      "the node that served the mount has exited, or does not respond within --timeout.",

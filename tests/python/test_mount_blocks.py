@@ -327,6 +327,26 @@ def test_a_name_of_modal_is_answered_with_its_replacement():
     assert not hasattr(remora, "Image") and not hasattr(remora, "no_such_name")
 
 
+def test_every_public_name_of_modal_exists_or_has_a_replacement():
+    names = """App Client CloudBucketMount Cls Cluster Cron Dict Environment Error FilePatternMatcher Function
+        FunctionCall Image OutboundPolicy OutboundRoute Period Probe Proxy Queue Retries Sandbox SandboxSnapshot
+        SchedulerPlacement Secret Server Tunnel Volume Workspace asgi_app batched billing clustered concurrent
+        current_function_call_id current_input_id enable_output enter exit experimental fastapi_endpoint forward
+        interact is_local method parameter sessioned types web_endpoint web_server wsgi_app"""  # of 1.7.1
+
+    for name in set(names.split()) - {"Error", "Volume"}:
+        with pytest.raises(AttributeError, match=f"In place of modal.{name}: "):
+            getattr(remora, name)
+
+
+def test_a_missing_method_of_modals_volume_names_its_replacement(volume):
+    with pytest.raises(AttributeError, match="Volume.from_name"):
+        remora.Volume.from_id("vo-123")
+    with pytest.raises(AttributeError, match="with_mount_options"):
+        volume.read_only()
+    assert not hasattr(volume, "object_id")
+
+
 def test_a_hidden_working_directory_is_reported(volume, tmp_path, monkeypatch, caplog):
     monkeypatch.chdir(tmp_path)
     with volume.mount("."):

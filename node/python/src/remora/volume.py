@@ -20,6 +20,7 @@ from .blocks import Mount, warn_of_unused
 from .connection import default_socket
 from .errors import Conflict, Error, Invalid
 from .followers import wait_for_mounts
+from .modal_names import MissingInVolume
 from .mount_options import mount_parameters
 from .purges import purge, purge_status
 from .references import Reference, Use
@@ -66,7 +67,7 @@ def _holding(socket: str, view: bytes) -> Iterator[None]:
     call(socket, "view.hold", view=view, hold=False)
 
 
-class Volume:
+class Volume(MissingInVolume):
     """A handle to a volume, which is accessed through the node on this machine.
 
     Every read sees the latest commit, except inside `hold()`. Other programs see the files that `open` writes after

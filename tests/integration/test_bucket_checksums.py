@@ -1,5 +1,7 @@
 """Which checksums an upload carries (node/src/backends/bucket/checksums.h)."""
+import glob
 import os
+import threading
 import unittest
 from typing import Any
 
@@ -7,6 +9,7 @@ import buckets
 import remora
 from bucket_cluster import BucketCluster
 from http_servers import Mock, Proxy, Request
+from mounting import FUSE, mounted
 from order_shells import DIGEST, MIB, PRESIGN_PUT, PUT, Shell, WithShells, presigned
 
 LARGE_MIB = 8  # An upload of this size starts the trial.
@@ -215,6 +218,85 @@ class Nodes(unittest.TestCase):
 
         reader = cluster.add_cache("reader")
         self.assertTrue({volume: reader.cli("cat", volume, "f").stdout for volume in files} == files)
+
+
+class GatedProxy(Proxy):
+    """While the gate is shut, it reads no object of a volume."""
+
+    def __init__(self, upstream: str) -> None:
+        super().__init__(upstream)
+        self.gate, self.has_waiter = threading.Event(), threading.Event()
+        self.gate.set()
+
+    def serve(self, handler: Any) -> None:
+        if handler.command == "PUT" and "/data/" in handler.path and not self.gate.is_set():
+            self.has_waiter.set()
+            self.gate.wait()
+        super().serve(handler)
+
+
+@unittest.skipUnless(FUSE, "needs FUSE")
+class KeptCrcs(unittest.TestCase):
+    """The store computes the CRCs of a mount's chunks together with their ids."""
+
+    def setUp(self) -> None:
+        server = self.enterContext(buckets.Minio())
+        self.proxy = self.enterContext(GatedProxy(server.url))
+        self.cluster = self.enterContext(BucketCluster(1, [], server, self.proxy.url))
+        self.writer = self.cluster.add_cache("writer", has_credentials=True)
+        self.cluster.create("v")
+
+        def puts_with_crc() -> bool:
+            self.writer.cli("put", "-f", "v", "-", "first", input=os.urandom((LARGE_MIB + 1) * MIB))
+            return any(checksums(request) == {"crc32c"} for request in uploads(self.proxy))
+
+        remora.wait_for("an upload with the CRC", puts_with_crc)
+        self.top = self.enterContext(mounted(self.writer, "v"))
+        self.writer.cli("hold", self.top)
+        self.addCleanup(self.proxy.gate.set)
+
+    def bytes_read(self) -> int:
+        with open(f"/proc/{self.writer.process.pid}/io") as counters:
+            return int(counters.readline().removeprefix("rchar:"))
+
+    def stored(self) -> int:
+        return sum(self.cluster.objects("v/data/").values())
+
+    def test_an_upload_reads_a_chunk_only_to_send_it(self) -> None:
+        data = os.urandom(2 * LARGE_MIB * MIB)
+        stored, bytes_read = self.stored(), self.bytes_read()
+        with open(f"{self.top}/f", "wb") as file:
+            file.write(data)
+            remora.wait_for("the early upload", lambda: self.stored() >= stored + len(data))
+
+        # The node reads the request from FUSE, and its file once for the ids and once for the socket.
+        # After a wrong CRC, it would send the data again.
+        self.assertLess(self.bytes_read() - bytes_read, 3.5 * len(data))
+
+        self.writer.cli("commit", self.top)
+        self.assertTrue(self.cluster.add_cache("reader").cli("cat", "v", "f").stdout == data)
+
+    @remora.full("The upload and the commit each keep trying for a while.")
+    def test_a_chunk_that_the_disk_damages_after_its_hashing_is_never_stored(self) -> None:
+        damage = b"damaged by the disk"
+        self.proxy.gate.clear()
+        with open(f"{self.top}/f", "wb") as file:
+            file.write(os.urandom(LARGE_MIB * MIB))
+        remora.wait_for("the early upload", self.proxy.has_waiter.is_set)
+
+        # The sockets' buffers are too small for the node to have read this far.
+        [draft] = [path for path in glob.glob(f"{self.writer.data}/contents/draft/*") if os.path.getsize(path) == LARGE_MIB * MIB]
+        with open(draft, "r+b") as file:
+            os.pwrite(file.fileno(), damage, LARGE_MIB * MIB - len(damage))
+        self.proxy.gate.set()
+
+        self.assertNotEqual(self.writer.cli("commit", self.top, check=None).returncode, 0)
+        self.assertFalse(any(damage in body for _, body in self.cluster.bodies("v/data/")))
+
+        # The node has not blamed the server for it.
+        self.proxy.requests.clear()
+        self.writer.cli("put", "v", "-", "next", input=os.urandom((LARGE_MIB + 1) * MIB))
+        self.assertEqual({name for request in uploads(self.proxy) if "/data/" in request.target for name in checksums(request)}, {"crc32c"})
 
 
 if __name__ == "__main__":

@@ -26,8 +26,10 @@ struct replica_file_reading {
      * reading. May be NULL. */
     int (*progress)(void *context, uint64_t bytes);
     void *context;
-    /* Learns of each chunk after `take`, on any of the threads. id is NULL without ids. May be NULL. */
-    void (*observe)(void *observer, uint32_t chunk, const struct replica_hash *id, uint64_t checksum);
+    /* Learns of each chunk after `take`, on any of the threads. id is NULL without ids. bytes is NULL for a
+     * hole, and for a chunk that is not whole. May be NULL. */
+    void (*observe)(void *observer, uint32_t chunk, const struct replica_hash *id, uint64_t checksum,
+                    const uint8_t *bytes);
     void *observer;
     struct replica_sketcher
         *sketcher; /* It gets each chunk before `observe`, under the lock. It may be NULL. */

@@ -34,4 +34,14 @@ int replica_stream_read(struct replica_contents *contents, uint64_t stream, uint
 uint64_t replica_stream_checksum(struct replica_contents *contents, const struct replica_content_id *content,
                                  uint32_t chunk);
 
+/* CRCs for uploads. A chunk's CRC costs little while the chunk is being hashed, and saves its upload a pass. */
+
+/* Returns the CRC of REPLICA_CHUNK_SIZE bytes. */
+typedef uint32_t replica_stream_crc_fn(const uint8_t *chunk);
+/* The chunks that are hashed from now on get a CRC, unless `compute` is NULL. */
+void replica_stream_keep_crcs(struct replica_contents *contents, replica_stream_crc_fn *compute);
+/* The CRC that a chunk of a span or a content had when it was hashed. 0: it is unknown. */
+uint32_t replica_stream_crc(struct replica_contents *contents, const struct replica_content_id *content,
+                            uint32_t chunk);
+
 #endif

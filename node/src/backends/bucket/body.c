@@ -147,6 +147,17 @@ size_t node_bucket_body_read_into(struct node_bucket_body *body, uint64_t at, vo
     return read_without_hashing(body, &extent->content, chunk * REPLICA_CHUNK_SIZE + skip, data, n) ? n : 0;
 }
 
+uint32_t node_bucket_body_recall_crc(struct node_bucket_body *body, uint64_t at)
+{
+    assert(at < body->size);
+    if (at < body->order->bytes.size || seek_piece(body, at) != REPLICA_CHUNK_SIZE || at != body->piece_at)
+        return 0;
+
+    const struct replica_extent *extent = &body->order->extents[body->extent];
+    const uint32_t chunk = replica_extent_piece(extent->content.length, extent->first + body->slot).index;
+    return replica_stream_crc(body->contents, &extent->content, chunk);
+}
+
 int node_bucket_body_read(struct node_bucket_body *body, uint64_t at, bool verifies,
                           const uint8_t **ret_bytes, size_t *ret_n)
 {

@@ -2,6 +2,7 @@
 
 #include "backends/bucket/task.h"
 #include "platform/http/format.h"
+#include "platform/s3/crc32c.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -102,6 +103,19 @@ enum s3_checksums node_bucket_checksums_choose(const struct node_bucket_task *ta
     if (has_file_data && order->url.size == 0)
         return site->checksums.proven;
     return S3_CHECKSUMS_BOTH;
+}
+
+bool node_bucket_checksums_may_be_crc(const struct node_bucket_task *task)
+{
+    const struct node_bucket_checksums *checksums = &task->site->checksums;
+
+    if (!s3_dialect_negotiates(dialect_of(task)))
+        return s3_dialect_checksums(dialect_of(task)) == S3_CHECKSUMS_CRC32C;
+    if (checksums->has_foreign_urls)
+        return false;
+    if (checksums->proven == S3_CHECKSUMS_BOTH)
+        return s3_crc32c_is_supported();
+    return checksums->proven == S3_CHECKSUMS_CRC32C;
 }
 
 bool node_bucket_checksums_are_deferred(const struct node_bucket_task *task)

@@ -39,6 +39,9 @@ void node_bucket_checksums_prepare(struct node_bucket_task *task, uint64_t size)
 /* For a DIGEST or a PUT. Any thread. */
 enum s3_checksums node_bucket_checksums_choose(const struct node_bucket_task *task);
 
+/* Whether file data that goes to the task's bucket carries a CRC32C, or may do so after a trial. */
+bool node_bucket_checksums_may_be_crc(const struct node_bucket_task *task);
+
 /* Whether the task is a DIGEST that leaves the hashing to its PUT, because no URL will depend on the result. */
 bool node_bucket_checksums_are_deferred(const struct node_bucket_task *task);
 

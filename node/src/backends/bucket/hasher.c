@@ -44,6 +44,8 @@ static size_t advance_bodies(struct node_bucket_hashing *const *bodies, size_t n
     size_t lanes = 0, size = ROUND_BYTES, lent;
     for (size_t i = 0; i < n; i++) {
         struct node_bucket_hashing *body = bodies[i];
+        if (!has_ended(body) && body->skip != NULL)
+            body->skip(body->context);
         if (has_ended(body) || (body->code = body->lend(body->context, body->at, &data[lanes], &lent)) != 0)
             continue;
         states[lanes++] = &body->state;

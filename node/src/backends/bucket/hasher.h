@@ -16,6 +16,7 @@ struct node_bucket_hashing {
     struct s3_digest_state state;
     uint64_t at, size;           /* `at` bytes have been hashed. */
     node_bucket_lend_fn *lend;   /* on a worker */
+    void (*skip)(void *context); /* before each lend; may advance `state` and `at` without reading */
     void (*done)(void *context); /* on the loop, at the body's end or after an error */
     void *context;
     bool is_urgent;

@@ -9,7 +9,8 @@
  *
  * For an encrypted bucket, both stages encrypt the body with the same salt, so the digest is that of the ciphertext.
  *
- * Hashing computes only the checksums that the server is known to need (checksums.h).
+ * Hashing computes only the checksums that the server is known to need (checksums.h). If that is the CRC32C, it
+ * does not read chunks that were written on this node: the store has computed their CRCs together with their ids.
  *
  * If either stage meets a chunk of a derived content that is on other nodes only, it fetches that chunk. Hashing then
  * continues, and sending starts over. */
@@ -17,22 +18,27 @@
 #include "backends/bucket/encryptor.h"
 #include "backends/bucket/hasher.h"
 #include "backends/bucket/task.h"
+#include "platform/s3/crc32c.h"
 
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "replica/span.h"
+#include "replica/stream.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 
 _Static_assert(sizeof(struct s3_hashes) == GOSSIP_BUCKET_DIGEST_SIZE, "an order carries both hashes");
+_Static_assert(S3_CRC32C_BLOCK_SIZE == REPLICA_CHUNK_SIZE, "the CRCs of chunks can be joined");
 
 struct bucket_upload {
     struct node_bucket_body body;
     struct node_bucket_encryptor *encryptor; /* NULL if the object is not encrypted */
     uint64_t size;                           /* of the object */
     bool is_sending;
+    enum { CRCS_UNUSED, CRCS_USED, CRCS_REFUSED } kept_crcs; /* those that the store has for its chunks */
     struct node_bucket_hashing hashing;
     uint64_t body_at;       /* the position of the last read in the body */
     int code;               /* of that read */
@@ -162,12 +168,18 @@ static void check_upload(struct node_bucket_task *task)
 }
 
 static void send_body(struct node_bucket_task *task);
+static void hash_from_start(struct node_bucket_task *task);
 
 static void body_sent(struct node_bucket_task *task)
 {
-    const struct bucket_upload *upload = task->state;
+    struct bucket_upload *upload = task->state;
     if (upload->code != 0) {
         fetch_base_or_end(task, send_body);
+    } else if (task->request.error.cause == S3_E_CORRUPT && upload->kept_crcs == CRCS_USED) {
+        /* The disk may have damaged a chunk, and only a verified read tells the store about that. */
+        upload->kept_crcs = CRCS_REFUSED;
+        upload->is_sending = false;
+        hash_from_start(task);
     } else {
         check_upload(task);
         end_upload(task);
@@ -205,6 +217,24 @@ static int lend_to_hasher(void *context, uint64_t at, const uint8_t **ret_bytes,
     return atomic_load(&task->is_cancelled) ? REPLICA_E_CANCELLED : lend_object(upload, at, ret_bytes, ret_n);
 }
 
+static void skip_known_chunks(void *context)
+{
+    struct node_bucket_task *task = context;
+    struct bucket_upload *upload = task->state;
+    struct node_bucket_hashing *hashing = &upload->hashing;
+    assert(hashing->state.checksums == S3_CHECKSUMS_CRC32C);
+
+    while (hashing->at < hashing->size) {
+        const uint32_t crc = node_bucket_body_recall_crc(&upload->body, hashing->at);
+        if (crc == 0)
+            return;
+
+        hashing->state.crc32c = s3_crc32c_add_block(hashing->state.crc32c, crc);
+        hashing->at += REPLICA_CHUNK_SIZE;
+        upload->kept_crcs = CRCS_USED;
+    }
+}
+
 /* Only a small body is still unhashed here. */
 static void finish_hashing(struct node_job *job)
 {
@@ -218,6 +248,15 @@ static void finish_hashing(struct node_job *job)
 }
 
 static void hash_body(struct node_bucket_task *task);
+
+static void hash_from_start(struct node_bucket_task *task)
+{
+    struct bucket_upload *upload = task->state;
+
+    upload->hashing.at = 0;
+    upload->fetched_end = 0;
+    hash_body(task);
+}
 
 static void report_digest(struct node_bucket_task *task)
 {
@@ -234,9 +273,7 @@ static void body_hashed(struct node_bucket_task *task)
     struct bucket_upload *upload = task->state;
 
     if (upload->code == REPLICA_E_AGAIN) {
-        upload->hashing.at = 0;
-        upload->fetched_end = 0;
-        hash_body(task);
+        hash_from_start(task);
     } else if (upload->code != 0) {
         fetch_base_or_end(task, hash_body);
     } else if (task->code == 0 && task->order->operation == GOSSIP_BUCKET_PUT) {
@@ -259,6 +296,18 @@ static void hurry_hashing(struct node_bucket_task *task)
     node_bucket_hasher_hurry(task->orders->hasher, &upload_of_job(&task->job)->hashing);
 }
 
+static void begin_hashing(struct node_bucket_task *task, enum s3_checksums checksums)
+{
+    struct bucket_upload *upload = task->state;
+
+    upload->hashing = (struct node_bucket_hashing){
+        .size = upload->size, .lend = lend_to_hasher, .done = submit_finishing, .context = task};
+    s3_digest_init(&upload->hashing.state, checksums);
+
+    if (checksums == S3_CHECKSUMS_CRC32C && upload->encryptor == NULL && upload->kept_crcs != CRCS_REFUSED)
+        upload->hashing.skip = skip_known_chunks;
+}
+
 /* A small body, such as a recovery point, does not queue behind large ones. No commit waits for a span yet. */
 static void hash_body(struct node_bucket_task *task)
 {
@@ -272,11 +321,8 @@ static void hash_body(struct node_bucket_task *task)
         return;
     }
 
-    if (hashing->at == 0) {
-        *hashing = (struct node_bucket_hashing){
-            .size = upload->size, .lend = lend_to_hasher, .done = submit_finishing, .context = task};
-        s3_digest_init(&hashing->state, checksums);
-    }
+    if (hashing->at == 0)
+        begin_hashing(task, checksums);
     hashing->code = 0;
     hashing->is_urgent = atomic_load(&task->is_cancelled) || task->order->extents_n == 0 ||
                          !replica_span_is(&task->order->extents[0].content);
@@ -335,6 +381,24 @@ static void pieces_held(struct node_bucket_task *task)
     }
 }
 
+static uint32_t compute_crc(const uint8_t *chunk)
+{
+    return s3_crc32c_add(0, chunk, REPLICA_CHUNK_SIZE);
+}
+
+/* The next chunks will probably go where this upload goes, so a node that sends no CRCs does not pay for them.
+ * This cannot wait for the trial, because a writer fills hundreds of chunks meanwhile. */
+static void choose_kept_crcs(const struct node_bucket_task *task)
+{
+    const struct gossip_bucket_order *order = task->order;
+    if (order->extents_n == 0)
+        return;
+
+    const bool is_useful =
+        node_bucket_checksums_may_be_crc(task) && !node_bucket_keys_covers(order, order->key);
+    replica_stream_keep_crcs(task->orders->host.contents, is_useful ? compute_crc : NULL);
+}
+
 void node_bucket_upload_begin(struct node_bucket_task *task)
 {
     struct bucket_upload *upload = task->state = calloc(1, sizeof *upload);
@@ -343,6 +407,7 @@ void node_bucket_upload_begin(struct node_bucket_task *task)
         node_bucket_task_end(task);
         return;
     }
+    choose_kept_crcs(task);
     node_bucket_body_init(&upload->body, task->orders->host.contents, task->order);
     node_bucket_task_run(task, task->orders->host.movers, hold_pieces, pieces_held);
 }

@@ -6,6 +6,7 @@
 /* In these polynomials, the highest bit is the coefficient of x^0. */
 #define POLYNOMIAL   0x82f63b78u
 #define STRIPE_SHIFT 0xbf455269u /* x^(8 * STRIPE_SIZE), modulo POLYNOMIAL */
+#define BLOCK_SHIFT  0x59726915u /* x^(8 * S3_CRC32C_BLOCK_SIZE), likewise */
 
 #define STRIPE_SIZE ((size_t)16 * 1024) /* Joining stripes of this size takes a few percent of the time. */
 
@@ -80,13 +81,13 @@ static uint32_t add_byte(uint32_t remainder, uint8_t byte)
     return remainder;
 }
 
-/* Returns the remainder after a stripe of zeros. */
-static uint32_t skip_stripe(uint32_t remainder)
+/* Returns the remainder after the zeros that `shift` stands for. */
+static uint32_t skip_zeros(uint32_t remainder, uint32_t shift)
 {
     uint32_t product = 0;
 
     for (int bit = 0; bit < 32; bit++)
-        product = multiply_by_x(product) ^ ((remainder >> bit & 1) * STRIPE_SHIFT);
+        product = multiply_by_x(product) ^ ((remainder >> bit & 1) * shift);
     return product;
 }
 
@@ -104,7 +105,7 @@ static uint32_t add_three_stripes(uint32_t remainder, const uint8_t *data)
         third = add_word(third, load_word(data + 2 * STRIPE_SIZE + at));
     }
 
-    return skip_stripe(skip_stripe(first) ^ second) ^ third;
+    return skip_zeros(skip_zeros(first, STRIPE_SHIFT) ^ second, STRIPE_SHIFT) ^ third;
 }
 
 uint32_t s3_crc32c_add(uint32_t crc, const uint8_t *data, size_t n)
@@ -120,4 +121,10 @@ uint32_t s3_crc32c_add(uint32_t crc, const uint8_t *data, size_t n)
         remainder = add_byte(remainder, data[at]);
 
     return ~remainder;
+}
+
+/* The inversion at the end of the message cancels the one at the start of the block. */
+uint32_t s3_crc32c_add_block(uint32_t crc, uint32_t block_crc)
+{
+    return skip_zeros(crc, BLOCK_SHIFT) ^ block_crc;
 }

@@ -14,4 +14,8 @@ bool s3_crc32c_is_supported(void);
  * supported. */
 uint32_t s3_crc32c_add(uint32_t crc, const uint8_t *data, size_t n);
 
+#define S3_CRC32C_BLOCK_SIZE ((size_t)1 << 20)
+/* The same for S3_CRC32C_BLOCK_SIZE more bytes, of which only their own CRC is needed. */
+uint32_t s3_crc32c_add_block(uint32_t crc, uint32_t block_crc);
+
 #endif

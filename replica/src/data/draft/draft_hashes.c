@@ -26,7 +26,10 @@ enum chunk_state { CHUNK_FILLING, CHUNK_QUEUED, CHUNK_HASHING, CHUNK_HASHED, CHU
 
 struct draft_chunk {
     enum chunk_state state;
-    uint32_t written; /* FILLING: bytes so far; a byte that is written twice counts twice */
+    union {
+        uint32_t written; /* FILLING: bytes so far; a byte that is written twice counts twice */
+        uint32_t crc;     /* HASHED */
+    };
     union {
         uint64_t ticket;   /* HASHING: identifies the attempt, because a truncation allows a second one */
         uint64_t checksum; /* HASHED */
@@ -195,9 +198,9 @@ static void truncate_group(struct replica_draft *draft, struct draft_group *grou
             continue;
         if (chunk->state == CHUNK_HASHED)
             stream_source_note_change(draft->files, draft->hashes.stream, group->first + i);
-        chunk->state = CHUNK_FILLING;
-        if (chunk->written > kept)
+        if (chunk->state != CHUNK_FILLING || chunk->written > kept)
             chunk->written = (uint32_t)kept;
+        chunk->state = CHUNK_FILLING;
     }
 }
 
@@ -260,7 +263,7 @@ static void complete_span(struct replica_draft *draft, uint32_t index)
     draft_files_path(draft->number, path);
     pthread_mutex_lock(&draft->hashes.lock);
     while (n < range.count && (chunk = find(&draft->hashes, range.first + n, CHUNK_HASHED)) != NULL)
-        chunks[n++] = (struct stream_chunk){chunk->id, chunk->checksum};
+        chunks[n++] = (struct stream_chunk){chunk->id, chunk->checksum, chunk->crc};
     if (n > 0 && n == range.count &&
         stream_source_add(draft->files, &draft->hashes.stream, path, range, chunks))
         notice.stream = draft->hashes.stream;
@@ -275,13 +278,14 @@ static void complete_span(struct replica_draft *draft, uint32_t index)
 void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *buffer)
 {
     const uint64_t ticket = begin_hashing(&draft->hashes, index);
-    struct draft_chunk result = {.state = CHUNK_SKIPPED, .written = REPLICA_CHUNK_SIZE};
+    struct draft_chunk result = {.state = CHUNK_SKIPPED};
     struct replica_anchors anchors = {0};
     if (ticket == 0)
         return;
     if (files_read(draft->files, draft->fd, buffer, REPLICA_CHUNK_SIZE, index * REPLICA_CHUNK_SIZE) == 0) {
         result.state = CHUNK_HASHED;
         result.checksum = replica_chunk_checksum(index, buffer, REPLICA_CHUNK_SIZE);
+        result.crc = stream_source_compute_crc(draft->files, buffer);
         if (replica_is_zero(buffer, REPLICA_CHUNK_SIZE))
             replica_merkle_zero_chunk(REPLICA_CHUNK_SIZE, &result.id);
         else
@@ -311,16 +315,31 @@ bool draft_hashes_get(struct replica_draft *draft, uint32_t index, struct replic
     return chunk != NULL;
 }
 
-static void note_checksum(void *checksums, uint32_t chunk, const struct replica_hash *id, uint64_t checksum)
+/* Of each chunk of the file. The CRC is known only if the commit has hashed the chunk. */
+struct chunk_sums {
+    uint64_t checksum;
+    uint32_t crc;
+};
+
+struct completion {
+    const struct files *files;
+    struct chunk_sums *sums;
+};
+
+static void note_sums(void *context, uint32_t chunk, const struct replica_hash *id, uint64_t checksum,
+                      const uint8_t *bytes)
 {
+    const struct completion *completion = context;
+
     (void)id;
-    ((uint64_t *)checksums)[chunk] = checksum;
+    completion->sums[chunk] =
+        (struct chunk_sums){checksum, stream_source_compute_crc(completion->files, bytes)};
 }
 
 /* A fast writer leaves many chunks to the commit. Their spans are not announced, but they let the upload verify
  * those chunks without hashing them again (replica_stream_checksum). Existing spans stay as they are. */
 static void add_remaining_spans(struct replica_draft *draft, uint64_t length, const struct replica_hash *ids,
-                                const uint64_t *checksums)
+                                const struct chunk_sums *sums)
 {
     uint64_t stream = draft_hashes_stream(draft);
     if (stream == 0)
@@ -332,8 +351,8 @@ static void add_remaining_spans(struct replica_draft *draft, uint64_t length, co
     while (range.first + range.count <= length / REPLICA_CHUNK_SIZE) {
         struct stream_chunk chunks[REPLICA_SPAN_CHUNKS_MAX];
 
-        for (uint32_t i = 0; i < range.count; i++)
-            chunks[i] = (struct stream_chunk){ids[range.first + i], checksums[range.first + i]};
+        for (uint32_t i = range.first; i < range.first + range.count; i++)
+            chunks[i - range.first] = (struct stream_chunk){ids[i], sums[i].checksum, sums[i].crc};
         (void)stream_source_add(draft->files, &stream, "" /* The stream has its path. */, range, chunks);
         range = stream_source_range(draft->files, range.first + range.count);
     }
@@ -345,7 +364,8 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
     const uint32_t chunks = replica_merkle_chunks(reading->length);
     struct replica_file_reading rest = *reading;
     uint8_t *known = calloc(1, chunks / 8 + 1);
-    uint64_t *checksums = calloc(chunks + 1, sizeof *checksums);
+    struct chunk_sums *sums = calloc(chunks + 1, sizeof *sums);
+    struct completion completion = {draft->files, sums};
     uint64_t sum = 0, checksum = 0;
     uint32_t unknown = 0;
     int rv = REPLICA_E_NOMEM;
@@ -353,7 +373,7 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
     assert(!replica_draft_is_writable(draft));
     assert(reading->observe == NULL);
 
-    if (known == NULL || checksums == NULL)
+    if (known == NULL || sums == NULL)
         goto out;
 
     if (reading->known != NULL)
@@ -361,16 +381,16 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
     for (uint32_t i = 0; i < chunks; i++) {
         if (known[i / 8] & 1u << i % 8)
             continue;
-        if (draft_hashes_get(draft, i, &ids[i], &checksums[i])) {
+        if (draft_hashes_get(draft, i, &ids[i], &sums[i].checksum)) {
             known[i / 8] |= (uint8_t)(1u << i % 8);
-            sum += checksums[i];
+            sum += sums[i].checksum;
         } else
             unknown++;
     }
 
     rest.known = known;
-    rest.observe = note_checksum;
-    rest.observer = checksums;
+    rest.observe = note_sums;
+    rest.observer = &completion;
     rest.sketcher_lock = &draft->hashes.lock;
     pthread_mutex_lock(&draft->hashes.lock);
     if (rest.sketcher != NULL && draft->hashes.sketcher != NULL)
@@ -383,12 +403,12 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
         goto out;
 
     if (reading->known == NULL) /* Otherwise some checksums are missing. */
-        add_remaining_spans(draft, reading->length, ids, checksums);
+        add_remaining_spans(draft, reading->length, ids, sums);
     atomic_fetch_add(&draft->files->hashed, unknown);
     *ret_checksum = sum + checksum;
 
 out:
-    free(checksums);
+    free(sums);
     free(known);
     return rv;
 }

@@ -76,10 +76,12 @@ int intake_prepare(struct replica_intake *intake, uint64_t length)
 
 /* Comparing. As in an ingest's second reading, a deliberate collision gains nothing: the copy matches its ids. */
 
-static void compare_chunk(void *context, uint32_t index, const struct replica_hash *id, uint64_t checksum)
+static void compare_chunk(void *context, uint32_t index, const struct replica_hash *id, uint64_t checksum,
+                          const uint8_t *bytes)
 {
     struct replica_intake *intake = context;
     (void)id;
+    (void)bytes;
     pthread_mutex_lock(&intake->lock);
     if (is_copied(intake, index) && intake->chunks[index].checksum != checksum) {
         intake->copied[index / 8] &= (uint8_t) ~(1u << index % 8);
@@ -111,14 +113,16 @@ struct hashing {
     uint64_t whole_chunks;
 };
 
-static void note_copied(void *context, uint32_t index, const struct replica_hash *id, uint64_t checksum)
+static void note_copied(void *context, uint32_t index, const struct replica_hash *id, uint64_t checksum,
+                        const uint8_t *bytes)
 {
     const struct hashing *hashing = context;
     struct replica_intake *intake = hashing->intake;
     const struct replica_range range = stream_source_range(intake->files, index);
     bool has_span = intake->notify != NULL && range.first + range.count <= hashing->whole_chunks;
+    const uint32_t crc = stream_source_compute_crc(intake->files, intake->notify != NULL ? bytes : NULL);
     pthread_mutex_lock(&intake->lock);
-    intake->chunks[index] = (struct stream_chunk){*id, checksum};
+    intake->chunks[index] = (struct stream_chunk){*id, checksum, crc};
     intake->copied[index / 8] |= (uint8_t)(1u << index % 8);
     for (uint32_t i = 0; has_span && i < range.count; i++)
         has_span = is_copied(intake, range.first + i);

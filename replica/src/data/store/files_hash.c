@@ -117,8 +117,10 @@ static int hash_chunk(const struct part *part)
     }
     if (reading->take != NULL && !part->zero && !replica_is_zero(part->chunk, n))
         rv = reading->take(reading->context, part->index * REPLICA_CHUNK_SIZE, part->chunk, n);
-    if (rv == 0 && reading->observe != NULL)
-        reading->observe(reading->observer, part->index, id, checksum);
+    if (rv == 0 && reading->observe != NULL) {
+        const bool is_whole = !part->zero && n == REPLICA_CHUNK_SIZE;
+        reading->observe(reading->observer, part->index, id, checksum, is_whole ? part->chunk : NULL);
+    }
     return rv;
 }
 

@@ -13,11 +13,12 @@
 #include "data/store/files.h"
 #include "replica/stream.h"
 
-#define STREAM_CHUNKS_MAX (512u << 10) /* in all spans of a store: 20 MiB of memory */
+#define STREAM_CHUNKS_MAX (512u << 10) /* in all spans of a store: 24 MiB of memory */
 
 struct stream_chunk {
     struct replica_hash id;
     uint64_t checksum; /* 0: zeros */
+    uint32_t crc;      /* 0: unknown */
 };
 
 struct stream_span {
@@ -50,6 +51,7 @@ struct streams {
     uint32_t span_chunks; /* 0: local files have no streams */
     replica_stream_notify_fn *notify;
     void *context;
+    _Atomic(replica_stream_crc_fn *) compute_crc; /* NULL: uploads want none */
     pthread_mutex_t lock; /* protects the rest */
     pthread_cond_t written;
     struct replica_table all, spans;
@@ -85,6 +87,8 @@ struct stream_span *stream_span_at(const struct stream *stream, uint32_t chunk);
 /* stream_source.c. The number of a stream that does not exist, such as 0, has no effect. */
 /* The chunks of the span to which a chunk belongs. The range is empty if files have no streams. */
 struct replica_range stream_source_range(const struct files *files, uint32_t chunk);
+/* The CRC to keep for a whole chunk. It is 0 if none is wanted, or if `chunk` is NULL. */
+uint32_t stream_source_compute_crc(const struct files *files, const uint8_t *chunk);
 /* Adds a span of the file at `path`, and first creates the stream if *number is 0. Returns whether it was added. */
 bool stream_source_add(struct files *files, uint64_t *number, const char *path, struct replica_range range,
                        const struct stream_chunk *chunks);

@@ -152,19 +152,69 @@ bool replica_stream_is_new(struct replica_contents *contents, const struct repli
     return differs_from(contents, notice, previous) && differs_from(contents, notice, &twin);
 }
 
+/* For uploads */
+
+/* Lock held. NULL: the span lacks that chunk of the file, or a program has changed it. */
+static const struct stream_chunk *find_in_span(const struct stream_span *span, uint32_t chunk)
+{
+    if (span == NULL || chunk - span->first >= span->n || !(span->present & stream_bit(chunk - span->first)))
+        return NULL;
+    return &span->chunks[chunk - span->first];
+}
+
+/* Lock held. As above, for the streams that are bound to the content. */
+static const struct stream_chunk *find_in_content(const struct streams *streams,
+                                                  const struct replica_content_id *content, uint32_t chunk)
+{
+    REPLICA_TABLE_EACH (const struct stream, stream, &streams->all, slot) {
+        if (stream->is_copy || !replica_content_id_equal(&stream->status.content, content))
+            continue;
+
+        const struct stream_chunk *found = find_in_span(stream_span_at(stream, chunk), chunk);
+        if (found != NULL)
+            return found;
+    }
+    return NULL;
+}
+
+/* What was noted when a chunk of a span or a content was hashed, or zeros. */
+static struct stream_chunk recall_chunk(struct replica_contents *contents,
+                                        const struct replica_content_id *content, uint32_t chunk)
+{
+    struct streams *streams = stream_lock(contents);
+    const struct stream_span *span = stream_find_span(streams, content);
+    const struct stream_chunk *found =
+        span != NULL ? find_in_span(span, span->first + chunk) : find_in_content(streams, content, chunk);
+    const struct stream_chunk result = found != NULL ? *found : (struct stream_chunk){.checksum = 0};
+    stream_unlock(streams);
+    return result;
+}
+
 uint64_t replica_stream_checksum(struct replica_contents *contents, const struct replica_content_id *content,
                                  uint32_t chunk)
 {
-    struct streams *streams = stream_lock(contents);
-    uint64_t checksum = 0;
-    REPLICA_TABLE_EACH (const struct stream, stream, &streams->all, slot) {
-        const bool is_source = !stream->is_copy && replica_content_id_equal(&stream->status.content, content);
-        const struct stream_span *span = is_source ? stream_span_at(stream, chunk) : NULL;
-        if (span != NULL && span->present & stream_bit(chunk - span->first))
-            checksum = span->chunks[chunk - span->first].checksum;
-    }
-    stream_unlock(streams);
-    return checksum;
+    return recall_chunk(contents, content, chunk).checksum;
+}
+
+uint32_t replica_stream_crc(struct replica_contents *contents, const struct replica_content_id *content,
+                            uint32_t chunk)
+{
+    return recall_chunk(contents, content, chunk).crc;
+}
+
+void replica_stream_keep_crcs(struct replica_contents *contents, replica_stream_crc_fn *compute)
+{
+    atomic_store(&files_of(contents)->streams->compute_crc, compute);
+}
+
+uint32_t stream_source_compute_crc(const struct files *files, const uint8_t *chunk)
+{
+    replica_stream_crc_fn *compute = atomic_load(&files->streams->compute_crc);
+
+    /* Only a stream could keep it. */
+    if (compute == NULL || chunk == NULL || files->streams->span_chunks == 0)
+        return 0;
+    return compute(chunk);
 }
 
 /* For the core */

@@ -50,11 +50,26 @@ static void the_parts_of_a_message_may_have_any_size(void **state)
     }
 }
 
+static void a_block_can_be_added_by_its_crc(void **state)
+{
+    static const uint8_t SEED[randombytes_SEEDBYTES];
+    static uint8_t data[13 + S3_CRC32C_BLOCK_SIZE];
+
+    (void)state;
+    randombytes_buf_deterministic(data, sizeof data, SEED);
+    const uint32_t block_crc = crc_by_definition(data + 13, S3_CRC32C_BLOCK_SIZE);
+
+    assert_int_equal(s3_crc32c_add_block(0, block_crc), block_crc);
+    assert_int_equal(s3_crc32c_add_block(crc_by_definition(data, 13), block_crc),
+                     crc_by_definition(data, sizeof data));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_check_value_is_the_published_one),
         cmocka_unit_test(the_parts_of_a_message_may_have_any_size),
+        cmocka_unit_test(a_block_can_be_added_by_its_crc),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

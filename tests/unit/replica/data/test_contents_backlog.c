@@ -446,6 +446,45 @@ static void chunks_that_the_commit_hashes_keep_a_checksum_for_the_upload(void **
     remove_draft(fixture, &subject.draft);
 }
 
+/* It stands in for a CRC. */
+static uint32_t read_first_word(const uint8_t *chunk)
+{
+    uint32_t word;
+    memcpy(&word, chunk, sizeof word);
+    return word;
+}
+
+static void a_chunk_keeps_its_crc_unless_it_is_changed(void **state)
+{
+    static uint8_t bytes[MIB];
+    struct fixture *fixture = *state;
+    struct replica_draft_settling settling = {0};
+    unsigned notices = 0;
+
+    /* Chunk 0 is hashed before CRCs are wanted, 1 to 3 in the background, and 4 and 5 by the commit. */
+    replica_stream_enable(fixture->contents, 2 /* chunks in a span */, count_notice, &notices);
+    struct subject subject = start(fixture, MEMORY_MAX);
+    write_range(&subject, 0, MIB, MIB);
+    assert_int_equal(hash_all(&subject), 1);
+    replica_stream_keep_crcs(fixture->contents, read_first_word);
+    write_range(&subject, MIB, 3 * MIB, MIB);
+    assert_int_equal(hash_all(&subject), 3);
+    write_range(&subject, 4 * MIB, 2 * MIB + 1, MIB);
+    write_range(&subject, 2 * MIB, 4, 4);
+
+    assert_int_equal(replica_draft_settle(fixture->contents, replica_draft_number(subject.draft), &settling),
+                     0);
+    for (uint32_t i = 0; i < 7; i++) {
+        const bool has_crc = i != 0 && i != 2 /* changed */ && i != 6 /* not whole */;
+        size_t n;
+
+        assert_int_equal(replica_draft_read(subject.draft, bytes, MIB, i * MIB, &n), 0);
+        assert_int_equal(replica_stream_crc(fixture->contents, &settling.blob.content, i),
+                         has_crc ? read_first_word(bytes) : 0);
+    }
+    remove_draft(fixture, &subject.draft);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -468,6 +507,7 @@ int main(void)
         FILES(scattered_writes_leave_the_budget_to_other_drafts),
         FILES(chunks_that_are_written_out_of_order_keep_their_hashes),
         FILES(chunks_that_the_commit_hashes_keep_a_checksum_for_the_upload),
+        FILES(a_chunk_keeps_its_crc_unless_it_is_changed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

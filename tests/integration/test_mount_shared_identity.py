@@ -11,13 +11,28 @@ from mountd import USER, owned_directory, unprivileged_node
 from mounting import FUSE, KERNEL, mounted
 from remora import Cluster, full
 from restarts import Service
-from shared_mounts import CACHE_TIME, RENAME_EXCHANGE, SharedMounts, errno_of, read, rename2, write
+from shared_mounts import (CACHE_TIME, RENAME_EXCHANGE, RENAME_NOREPLACE, SharedMounts, errno_of, read,
+                           rename2, write)
 
 APPEND = os.O_CREAT | os.O_WRONLY | os.O_APPEND
+# The flags of a rename after move_both, its error, and where the source's file is then.
+RENAMES_OF_MOVED = ((0, 0, "right/target/f"), (RENAME_EXCHANGE, 0, "right/target/f"),
+                    (RENAME_NOREPLACE, errno.EEXIST, "left/source/f"))
 
 
 def files(top):
     return {os.path.relpath(f"{parent}/{name}", top): read(f"{parent}/{name}") for parent, _, names in os.walk(top) for name in names}
+
+
+def move_both(test, theirs, ours):
+    """Another node moves two directories that our kernel knows to left/source and right/target."""
+    for path in "old/source", "old/target", "left", "right":
+        os.makedirs(f"{theirs}/{path}")
+    write(f"{theirs}/old/source/f", b"")
+
+    for name, parent in ("source", "left"), ("target", "right"):
+        test.addCleanup(os.close, os.open(f"{ours}/old/{name}", os.O_PATH))
+        os.rename(f"{theirs}/old/{name}", f"{theirs}/{parent}/{name}")
 
 
 class Identity(SharedMounts):
@@ -92,6 +107,20 @@ class Identity(SharedMounts):
             os.rename(f"{self.a}/todo/{job}", f"{self.a}/running/{job}")
             os.rename(f"{top}/running/{job}", f"{top}/done/{job}")
         self.assertEqual(sorted(os.listdir(f"{self.c}/done")), ["held", "idle", "unreachable"])
+
+    @unittest.skipIf(CACHE_TIME, "the first call may fail with ESTALE")
+    def test_a_directory_is_renamed_onto_another_after_other_nodes_have_moved_both(self):
+        """The kernel learns of one move in each attempt, and repeats the call only once."""
+        for flags, error, left in RENAMES_OF_MOVED:
+            for is_relative in False, True:
+                with self.subTest(flags=flags, is_relative=is_relative):
+                    job = f"{flags}-{is_relative}"
+                    move_both(self, f"{self.a}/{job}", f"{self.b}/{job}")
+
+                    self.enter(f"{self.b}/{job}/left")
+                    source = "source" if is_relative else f"{self.b}/{job}/left/source"
+                    self.assertEqual(errno_of(rename2, source, f"{self.b}/{job}/right/target", flags), error)
+                    self.assertEqual(list(files(f"{self.c}/{job}")), [left])
 
     def test_a_directory_that_is_made_again_is_another_one(self):
         makers = {"mkdir": lambda: os.mkdir(f"{self.a}/run"), "put": lambda: self.cli("put", "-", "/run/f", input=b"")}
@@ -266,6 +295,20 @@ class Restarts(unittest.TestCase):
                 log.write(b"2")
                 os.close(os.open("done", APPEND, dir_fd=directory))
             self.assertEqual((files(f"{theirs}/{stop.name}"), files(f"{theirs}/run")), ({"log": b"12", "done": b""}, {}))
+
+    def test_a_rename_finds_two_directories_that_were_moved_before_a_restart(self):
+        cluster = self.enterContext(contextlib.closing(Cluster(1)))
+        cluster[1].start().wait_cluster()
+        service = Service(cluster.add("n2"))
+        cluster[1].cli("volume", "create", "v")
+        theirs, ours = (self.enterContext(mounted(node, "v", "--shared", name=f"m-{node.name}"))
+                        for node in cluster.nodes)
+        move_both(self, theirs, ours)
+        os.listdir(ours)  # The node learns of the moves, but its kernel does not.
+
+        service.restart(signal.SIGKILL)
+        os.rename(f"{ours}/left/source", f"{ours}/right/target")
+        self.assertEqual(list(files(theirs)), ["right/target/f"])
 
     def test_a_new_file_follows_its_directory_after_the_loss_of_the_map(self) -> None:
         cluster = self.enterContext(contextlib.closing(Cluster(1)))

@@ -142,6 +142,8 @@ void mount_lookup_reply(fuse_req_t req, fuse_ino_t parent_number, const char *na
         fuse_reply_err(req, ESTALE);
         return;
     }
+    if (mount->options.shared)
+        mount_shared_walk_note_parent(req, parent_number);
     error = mount_lookup_in(mount, parent, name, &inode);
     if (error == 0) {
         mount_attributes_entry(mount, inode, name, term, &entry);

@@ -9,10 +9,13 @@
 /* With mount->lock held, while a picture is published, and after the inodes have followed the mount's own changes. */
 void mount_shared_follow(struct node_mount *mount);
 
-/* shared_walk.c: the kernel follows a renamed directory. The three functions without a waiter or a mount are for any thread. */
+/* shared_walk.c: the kernel follows a renamed directory. The functions without a waiter or a mount are for
+ * any thread. */
 struct mount_walks *mount_shared_walk_new(void); /* For free(3). NULL: no memory. */
 /* The directory is about to lose the name under which the kernel may know it. */
 void mount_shared_walk_misplace(struct node_mount *mount, struct mount_inode *directory);
+/* `req` is a lookup in that directory, whatever its result. */
+void mount_shared_walk_note_parent(fuse_req_t req, uint64_t parent);
 /* `req` is a lookup that has found the inode. */
 void mount_shared_walk_note_lookup(fuse_req_t req, struct mount_inode *inode);
 /* Whether a GETATTR of the inode needs the next function. */

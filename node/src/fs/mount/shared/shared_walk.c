@@ -6,6 +6,17 @@
  *   - The program has looked the new name up, and does not go on into it. Under the locks of rename(2) the kernel cannot move
  *     the dentry (__d_unalias), so it repeats the call once, and then fails with ESTALE.
  *
+ * The target of such a rename may be misplaced too, but the first attempt ends before it looks the target
+ * up. The repeated call therefore also waits for the misplaced directories in its *destination*, the target's
+ * parent. A check must not wait for these at any other time, because it may hold a lock that their walks
+ * need, as in rmdir(2). The order of a thread's requests identifies the right moment (do_renameat2):
+ *
+ *   1. It checks the directories of both paths, and last of all the destination.
+ *   2. It takes the locks, and looks the source up. Every other call looks a name up in the directory that it
+ *      has just checked.
+ *   3. If the kernel could move the dentry, a lookup in the destination follows. Otherwise the thread
+ *      releases its locks, and begins again at 1.
+ *
  * A walk fails if no process of the node can reach the mount. The directory then stays misplaced, and a call
  * that goes from it to its former parent fails with ESTALE. The kernel sends no request for "..", but it checks
  * the permissions of both directories in a row. If those checks belong to two calls, the second call passes when
@@ -18,6 +29,7 @@
 
 #include "replica/error.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -48,12 +60,20 @@ struct mount_walks {
     struct last_lookup {
         uint64_t inode; /* It was misplaced. */
         pid_t thread;
+        _Atomic uint64_t destination; /* of the rename whose source it was, or 0 */
     } lookups[SLOTS_MAX];
     struct last_check {
         _Atomic uint64_t
             former_parent; /* of the unreachable directory that the thread has just checked, or 0 */
         _Atomic pid_t thread;
     } checks[SLOTS_MAX];
+    struct last_directory {
+        uint64_t inode; /* whose permissions the thread has checked last */
+        pid_t thread;
+    } directories[SLOTS_MAX];
+    uint64_t moved[SLOTS_MAX]; /* a ring of the directories that were misplaced most recently */
+    size_t moved_next;
+    bool has_restored_moves; /* The ring also has those from before a restart. */
 };
 
 struct mount_walks *mount_shared_walk_new(void)
@@ -69,6 +89,11 @@ static struct last_lookup *last_lookup_of(const struct node_mount *mount, pid_t 
 static struct last_check *last_check_of(const struct node_mount *mount, pid_t thread)
 {
     return &mount->shared.walks->checks[(uint32_t)thread % SLOTS_MAX];
+}
+
+static struct last_directory *last_directory_of(const struct node_mount *mount, pid_t thread)
+{
+    return &mount->shared.walks->directories[(uint32_t)thread % SLOTS_MAX];
 }
 
 static struct former_name *former_of(const struct node_mount *mount, const struct mount_inode *directory)
@@ -90,6 +115,15 @@ static void set_misplaced(struct node_mount *mount, struct mount_inode *inode, b
     mount_inodes_saved_update(&mount->inodes, inode);
 }
 
+/* Lock held. */
+static void note_move(struct mount_walks *walks, const struct mount_inode *directory)
+{
+    assert(directory->is_misplaced);
+
+    walks->moved[walks->moved_next] = directory->number;
+    walks->moved_next = (walks->moved_next + 1) % SLOTS_MAX;
+}
+
 void mount_shared_walk_misplace(struct node_mount *mount, struct mount_inode *directory)
 {
     struct former_name *former = former_of(mount, directory);
@@ -99,6 +133,7 @@ void mount_shared_walk_misplace(struct node_mount *mount, struct mount_inode *di
             (struct former_name){.inode = directory->number, .name.parent = directory->names->parent->number};
         memcpy(former->name.text, directory->names->text, directory->names->size);
         set_misplaced(mount, directory, true);
+        note_move(mount->shared.walks, directory);
     }
     pthread_mutex_unlock(&mount->inodes.lock);
 }
@@ -107,6 +142,37 @@ void mount_shared_walk_misplace(struct node_mount *mount, struct mount_inode *di
 static struct mount_inode *parent_of(const struct mount_inode *inode, size_t *depth)
 {
     return inode->names == NULL || ++*depth > REPLICA_PATH_MAX ? NULL : inode->names->parent;
+}
+
+/* Lock held. The thread has looked the directory up. Returns the destination if that was the source of a
+ * rename to another parent, or else 0. */
+static uint64_t destination_of(const struct node_mount *mount, const struct mount_inode *directory,
+                               pid_t thread)
+{
+    const struct last_directory *checked = last_directory_of(mount, thread);
+
+    /* The order of requests is unknown if the kernel makes checks by itself, or if threads have no ids. */
+    if (mount->options.cache_time_ms > 0 || thread == 0 || checked->thread != thread)
+        return 0;
+    if (directory->names == NULL || directory->names->parent->number == checked->inode)
+        return 0;
+    return checked->inode;
+}
+
+void mount_shared_walk_note_parent(fuse_req_t req, uint64_t parent)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const pid_t thread = fuse_req_ctx(req)->pid;
+    struct last_lookup *last = last_lookup_of(mount, thread);
+
+    if (last->destination != parent)
+        return;
+
+    /* The rename has come to its target, so its next checks hold locks. */
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (last->thread == thread)
+        last->destination = 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
 }
 
 /* With cached attributes, a repeated call would make no permission check. */
@@ -122,12 +188,46 @@ void mount_shared_walk_note_lookup(fuse_req_t req, struct mount_inode *inode)
         return;
 
     pthread_mutex_lock(&mount->inodes.lock);
-    *last_lookup_of(mount, thread) = (struct last_lookup){inode->number, thread};
+    *last_lookup_of(mount, thread) =
+        (struct last_lookup){inode->number, thread, destination_of(mount, inode, thread)};
     set_misplaced(mount, inode, false);
     for (size_t depth = 0; mount->options.cache_time_ms > 0 && inode != NULL;
          inode = parent_of(inode, &depth))
         (void)mount_session_expire(mount, inode->number);
     pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* Lock held. The journal records only the flag of each inode. The scan is long, so it waits until a rename
+ * needs it. */
+static void restore_moves(struct node_mount *mount)
+{
+    struct mount_walks *walks = mount->shared.walks;
+    if (!mount->is_restored || walks->has_restored_moves)
+        return;
+
+    walks->has_restored_moves = true;
+    for (size_t i = 0; i < mount->inodes.buckets; i++)
+        for (const struct mount_inode *inode = mount->inodes.numbers[i]; inode != NULL; inode = inode->next)
+            if (inode->is_misplaced)
+                note_move(walks, inode);
+}
+
+/* Lock held. Returns a misplaced directory that could be the target of the thread's rename, or NULL. */
+static struct mount_inode *find_target(struct node_mount *mount, struct last_lookup *last)
+{
+    assert(last->destination != 0);
+
+    restore_moves(mount);
+    for (size_t i = 0; i < SLOTS_MAX; i++) {
+        struct mount_inode *inode = mount_inodes_peek(&mount->inodes, mount->shared.walks->moved[i]);
+        if (inode == NULL || !inode->is_misplaced || is_unreachable(mount, inode))
+            continue;
+        if (inode->names != NULL && inode->names->parent->number == last->destination)
+            return inode;
+    }
+
+    last->destination = 0;
+    return NULL;
 }
 
 /* Returns the directory whose path must be walked before the thread uses this inode, with one user more, or NULL. */
@@ -137,6 +237,8 @@ static struct mount_inode *find_due(struct node_mount *mount, struct mount_inode
     struct mount_inode *due = NULL;
     pthread_mutex_lock(&mount->inodes.lock);
     const bool is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
+    if (is_directory)
+        *last_directory_of(mount, thread) = (struct last_directory){inode->number, thread};
     for (size_t depth = 0; is_directory && inode != NULL && due == NULL; inode = parent_of(inode, &depth)) {
         if (last->inode == inode->number && last->thread == thread)
             last->inode = 0;
@@ -145,6 +247,8 @@ static struct mount_inode *find_due(struct node_mount *mount, struct mount_inode
     }
     if (is_directory && due == NULL && last->inode != 0 && last->thread == thread)
         due = mount_inodes_peek(&mount->inodes, last->inode);
+    if (is_directory && due == NULL && last->destination != 0 && last->thread == thread)
+        due = find_target(mount, last);
     if (due != NULL)
         due->users++;
     pthread_mutex_unlock(&mount->inodes.lock);

@@ -7,6 +7,7 @@
 #include "bucket/gc/bucket_wipe.h"
 #include "bucket/point/bucket_point.h"
 #include "cluster/control/control.h"
+#include "cluster/control/control_newer.h"
 #include "gossip/access.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/lease.h"
@@ -406,6 +407,8 @@ int gossip_peer_new(const struct gossip_peer_options *options, struct replica_kv
     gossip_random_init(&peer->random, options->seed, GOSSIP_STREAM_PEER);
     attached_volume_table_init(&peer->table, peer->log, peer->map, contents, &peer->self, &options->secret);
     rv = make_modules(peer, options);
+    if (rv == REPLICA_E_CORRUPT && control_newer_has_written(log))
+        rv = REPLICA_E_VERSION;
     if (rv != 0) {
         gossip_peer_destroy(&peer);
         return rv;

@@ -159,6 +159,13 @@ static int make_peer(struct node *node, char **ret_message)
                                   "data: %s/log lacks commits that %s/map shows: restore it, or start with "
                                   "an empty --data; " NODE_STORE_MESSAGE_HINT,
                                   node->config->data, node->config->data);
+    case REPLICA_E_VERSION:
+        return node_complain_once(
+            ret_message, rv,
+            "data: %s was written by a newer version (it has records that version " REMORA_VERSION
+            " does not know); run that version or a later one, or give "
+            "another directory with --data",
+            node->config->data);
     default:
         return node_complain_once(
             ret_message, rv, "data: the state in %s%s cannot be loaded: %s; " NODE_STORE_MESSAGE_HINT,

@@ -1,6 +1,8 @@
-"""A cluster of the previous release is upgraded node by node, while programs write, lock and load models in its mounts. None sees an error."""
+"""A cluster of an earlier release is upgraded node by node, while programs write, lock, save and load models
+in its mounts. None sees an error. The same holds for a rollback to the last release."""
 import collections
 import functools
+import hashlib
 import itertools
 import random
 import subprocess
@@ -11,7 +13,7 @@ import bucket_cluster
 import remora
 import restart_workloads
 from mounting import mounted, needs_fuse
-from releases import PREVIOUS, needs_previous, restart
+from releases import PREVIOUS, RELEASE_0_5, needs_0_5, needs_previous, restart
 from shared_mounts import read, write
 
 WORKLOADS = "random_io", "sqlite", "names", "commits"
@@ -21,6 +23,18 @@ with open(sys.argv[1], "r+b", buffering=0) as counter:
     fcntl.flock(counter, fcntl.LOCK_EX)
     os.pwrite(counter.fileno(), b"%10d" % (int(counter.read()) + 1), 0)
 """
+# It overwrites a checkpoint until its input ends, and then prints the hash of all that it has written.
+SAVE = """
+import hashlib, os, select, sys
+digest = hashlib.sha256()
+with open(sys.argv[1], "wb", buffering=0) as checkpoint:
+    print("ready", flush=True)
+    while not select.select([sys.stdin], [], [], 0.05)[0]:
+        block = os.urandom(4096)
+        assert checkpoint.write(block) == len(block)
+        digest.update(block)
+print(digest.hexdigest())
+"""
 
 
 @functools.cache
@@ -29,8 +43,12 @@ def weights(version):
     return random.Random(version).randbytes(17 << 20)
 
 
+def shard(version):
+    return weights(version)[:2 << 20]
+
+
 class Machine:
-    """A cache with a private, a shared and a following mount.
+    """A cache with two private mounts, a shared one, and following mounts of a tag and of an origin.
 
     Only child processes open files there. The fork that starts the next node would inherit a file of this
     process, and its close would wait for that very node."""
@@ -40,13 +58,20 @@ class Machine:
         self.private = test.enterContext(mounted(node, node.name, name=f"{node.name}-private"))
         self.shared = test.enterContext(mounted(node, "jobs", "--shared", name=f"{node.name}-shared"))
         self.model = test.enterContext(mounted(node, "models@production", "--follow=warm", name=f"{node.name}-model"))
-        self.programs = [self.start_program(test, name) for name in WORKLOADS]
+        self.origin = test.enterContext(mounted(node, "data", "--follow", name=f"{node.name}-origin"))
+        self.programs = [self.start_program(test, restart_workloads.__file__, name, self.private)
+                         for name in WORKLOADS]
 
-    def start_program(self, test, name):
-        program = test.enterContext(subprocess.Popen([sys.executable, restart_workloads.__file__, name, self.private],
-                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+        # The saves have a volume of their own, because the workloads' commits would take them along.
+        self.runs = test.enterContext(mounted(node, "runs", name=f"{node.name}-runs"))
+        self.saves = {volume: self.start_program(test, "-c", SAVE, f"{top}/{node.name}.pt")
+                      for volume, top in (("runs", self.runs), ("jobs", self.shared))}
+
+    def start_program(self, test, *arguments):
+        program = test.enterContext(subprocess.Popen([sys.executable, *arguments], stdin=subprocess.PIPE,
+                                                     stdout=subprocess.PIPE))
         test.addCleanup(program.kill)
-        test.assertEqual(program.stdout.readline(), b"ready\n", name)
+        test.assertEqual(program.stdout.readline(), b"ready\n", arguments)
         return program
 
     def count(self, stop):
@@ -60,25 +85,44 @@ class Machine:
             assert output[1:] == weights(output[0]), f"{self.node.name} mixed two releases"
             self.rounds["load", output[0]] += 1
 
+    def read_origin(self, stop):
+        """Each version adds an object, which no node has yet."""
+        while not stop.wait(0.2):
+            version = max(map(int, subprocess.check_output(["ls", self.origin]).split()))
+            output = subprocess.check_output(["cat", f"{self.origin}/{version}"])
+            assert output == shard(version), f"{self.node.name} read a wrong object"
+            self.rounds["read", version] += 1
+
 
 @needs_fuse
-@needs_previous
 class LiveUpgrade(unittest.TestCase):
-    def setUp(self):
+    def start_cluster(self, release):
         self.cluster, self.versions = bucket_cluster.BucketCluster(), itertools.count()
         self.voters = list(self.cluster.nodes)
         self.caches = [self.cluster.add(name, "--keep-mounts") for name in ("a", "b")]
         for node in self.cluster.nodes:
-            node.program = PREVIOUS
+            node.program = release
         self.enterContext(self.cluster)
-        for volume in "a", "b", "jobs", "models":
+        for volume in "a", "b", "jobs", "models", "runs":
             self.cluster.create(volume)
+        self.put_shard(0)
+        self.voters[0].cli("volume", "create", "data", "--origin", f"{self.cluster.server.root}/data")
+        for node in self.caches:
+            for volume in "runs", "jobs":
+                node.cli("put", volume, "-", f"/{node.name}.pt", input=b"the previous checkpoint")
         self.deploy()
+        self.voters[0].cli("tag", "models", "first")
         self.machines = [Machine(self, node) for node in self.caches]
         write(f"{self.machines[0].shared}/counter", b"0")
 
+    def put_shard(self, version):
+        self.cluster.server.s3.put_object(Bucket="bucket", Key=f"data/{version}", Body=shard(version))
+
     def deploy(self):
         version = next(self.versions)
+        self.put_shard(version)
+        self.voters[0].cli("refresh", "data")
+
         node = self.caches[version % 2]
         node.cli("put", "-f", "models", "-", "/weights", input=weights(version))
         node.cli("put", "-f", "models", "-", "/version", input=bytes([version]))
@@ -89,20 +133,32 @@ class LiveUpgrade(unittest.TestCase):
         version = self.deploy()
         for machine in self.machines:
             rounds, counted = machine.rounds, machine.rounds["count"]
-            remora.wait_for("the programs continue", lambda: threads.problems or rounds["count"] > counted and rounds["load", version])
+            remora.wait_for("the programs continue", lambda: threads.problems or (
+                rounds["count"] > counted and rounds["load", version] and rounds["read", version]))
         self.assertEqual(threads.problems, [])
 
-    def upgrade(self, node):
-        restart(node, remora.REMORA)
-        if node in self.voters:
-            node.cli("wait", "--redundant")
-
-    def test_one_cache_is_upgraded_before_the_voters_and_one_after_them(self):
-        with remora.Threads(*(work for machine in self.machines for work in (machine.count, machine.load))) as threads:
+    def switch_release(self, program):
+        """One cache gets the release before the voters, and one after them."""
+        works = [work for one in self.machines for work in (one.count, one.load, one.read_origin)]
+        with remora.Threads(*works) as threads:
             self.wait_for_progress(threads)
             for node in self.caches[0], *self.voters, self.caches[1]:
-                self.upgrade(node)
+                restart(node, program)
+                if node in self.voters:
+                    node.cli("wait", "--redundant")
                 self.wait_for_progress(threads)
+
+    def finish_saves(self):
+        for machine in self.machines:
+            for volume, save in machine.saves.items():
+                digest = save.communicate(timeout=remora.READY_S)[0].decode().strip()
+                self.assertEqual(save.returncode, 0, f"the save in {volume}\n{machine.node.tail()}")
+                machine.node.cli("commit", machine.runs)
+                published = self.voters[0].cli("cat", volume, f"/{machine.node.name}.pt").stdout
+                self.assertEqual(hashlib.sha256(published).hexdigest(), digest, volume)
+
+    def finish_programs(self):
+        self.finish_saves()
         for machine in self.machines:
             for program in machine.programs:
                 program.communicate(timeout=remora.READY_S)
@@ -112,6 +168,26 @@ class LiveUpgrade(unittest.TestCase):
                 self.assertTrue(self.voters[0].cli("cat", machine.node.name, name).stdout == read(f"{machine.private}/{name}.expected"), name)
         self.assertEqual(int(self.voters[0].cli("cat", "jobs", "/counter").stdout), sum(machine.rounds["count"] for machine in self.machines))
         self.voters[0].cli("volume", "bucket", "jobs", "--wait")
+        self.assertTrue(self.voters[0].cli("cat", "models@first", "/weights").stdout == weights(0))
+
+    @needs_previous
+    def test_an_upgrade_from_the_oldest_supported_release(self):
+        self.start_cluster(PREVIOUS)
+        self.switch_release(remora.REMORA)
+        self.finish_programs()
+
+    @needs_0_5
+    def test_an_upgrade_from_0_5(self):
+        self.start_cluster(RELEASE_0_5)
+        self.switch_release(remora.REMORA)
+        self.finish_programs()
+
+    @needs_0_5
+    def test_a_rollback_to_0_5(self):
+        """The newer release has created the stores, the volumes and the mounts."""
+        self.start_cluster(remora.REMORA)
+        self.switch_release(RELEASE_0_5)
+        self.finish_programs()
 
 
 if __name__ == "__main__":

@@ -7,7 +7,8 @@
 set -eu
 cd "$(dirname "$0")/../.."
 . ./node/packages.sh
-install_packages containerd containernetworking-plugins dbus-daemon debootstrap g++ iproute2 openssl podman procps python3-dbus python3-gi runc
+install_packages containerd containernetworking-plugins curl dbus-daemon debootstrap g++ iproute2 openssl \
+    podman procps python3-dbus python3-gi runc
 if ! command -v micromamba >/dev/null; then
     echo "$0: micromamba is missing; https://mamba.readthedocs.io tells how to install it" >&2
     exit 1
@@ -19,11 +20,12 @@ others=$PWD/build/ecosystem
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
 # The differential test, the abstract suite and the multi-node jobs need the newest versions, also in an environment from an earlier run.
 "$others/bin/python" -m pip install -q --upgrade botocore cryptography fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint triton \
-    "ray[tune]" tensorboardX
+    "ray[tune]" tensorboardX tensorboard mlflow
 
 export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin"
 JOBS="tests/python/test_frameworks.py tests/ecosystem/test_jobs.py tests/ecosystem/test_kernel_cache.py
-    tests/ecosystem/test_in_place.py tests/ecosystem/test_preempted.py tests/ecosystem/test_training.py"
+    tests/ecosystem/test_in_place.py tests/ecosystem/test_preempted.py tests/ecosystem/test_training.py
+    tests/ecosystem/test_llama.py"
 
 run_pytest() {
     "$others/bin/python" -m pytest -q -rfEs -p no:cacheprovider "$@"

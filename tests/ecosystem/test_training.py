@@ -10,10 +10,10 @@ pytestmark = pytest.mark.skipif(not os.path.exists("/dev/fuse") or os.geteuid() 
 HERE = pathlib.Path(__file__).parent
 
 
-def run(script: str) -> None:
+def run(script: str, *arguments: str) -> None:
     """The script needs a process of its own, in which `remora` is the integration tests' module and not the package."""
     environment = {**os.environ, "PYTHONPATH": f"{HERE.parent}/integration"}
-    subprocess.run([sys.executable, HERE / script], env=environment, check=True)
+    subprocess.run([sys.executable, HERE / script, *arguments], env=environment, check=True)
 
 
 def test_a_job_that_overwrites_its_checkpoint_survives_200_kills() -> None:
@@ -26,3 +26,11 @@ def test_checkpoints_do_not_wait_for_tensorboard() -> None:
 
 def test_ray_tune_runs_on_two_machines() -> None:
     run("ray_tune.py")
+
+
+def test_tensorboard_shows_a_live_run_on_other_machines() -> None:
+    run("trackers.py", "tensorboard")
+
+
+def test_mlflow_shows_finished_and_live_runs_on_another_machine() -> None:
+    run("trackers.py", "mlflow")

@@ -89,7 +89,7 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
     with contextlib.ExitStack() as stack:
         system = SYSTEMS[name](stack, hosts, model, options.disk_rate, options.memory)
         loaders = [Loader(stack, options.python, mode, i + 1, model) for i in range(options.readers)]
-        note = f"; from a local directory {load_locally_s(loaders, model):.1f} s" if options.model else ""
+        note = f"; from a local directory {load_locally_s(loaders, model):.1f} s" if mode not in MODES else ""
         for host in hosts[1:] if options.fast_bucket else hosts:
             host.shape(options.rate)
             stack.callback(host.shape, 0)
@@ -104,12 +104,26 @@ def run_row(options: argparse.Namespace, hosts: list[Host], model: str, name: st
             seconds, memory = race(system, loaders, mode, options.rates)
         sent = (hosts[0].sent() - before) / size
     ratio = 1.0
-    if name == "remora" and not (options.model or options.fast_bucket or options.disk_rate or options.commits or options.no_prediction):
+    if name == "remora" and mode in MODES and not (options.fast_bucket or options.disk_rate or options.commits or options.no_prediction):
         ratio = predict_s(options, mode) / max(seconds)
         note = f"; simulated {ratio:.2f} of that time"
     print(f"{name:9} {mode:10} last {max(seconds):.1f} s = {max(seconds) / link_s:.2f} T, median {statistics.median(seconds) / link_s:.2f} T; "
           f"the bucket sent {sent:.2f}; {memory} MiB of memory{note}", flush=True)
     return abs(ratio - 1) <= TOLERANCE
+
+
+def prepare_model(options: argparse.Namespace) -> tuple[str, list[str]]:
+    """Returns the model's directory, and the modes in which it is loaded."""
+    if options.model:
+        return options.model, ["pretrained"]
+
+    model = tempfile.mkdtemp()
+    if options.llama:
+        maker = f"{cold_start_loader.ECOSYSTEM}/llama_model.py"
+        subprocess.check_call([options.python, maker, f"{model}/model.gguf", str(options.llama), "2"])
+        return model, ["llama"]
+    cold_start_loader.generate(model, options.shards, options.shard_size)
+    return model, options.modes
 
 
 def main() -> int:
@@ -127,7 +141,10 @@ def main() -> int:
     parser.add_argument("--systems", nargs="+", choices=systems, default=[name for name in systems if name not in ("in-place", "rclone")])
     parser.add_argument("--modes", nargs="+", choices=list(MODES), default=list(MODES), help="how the generated shards are read")
     parser.add_argument("--model", metavar="DIRECTORY", help="load this result of save_pretrained with from_pretrained instead")
-    parser.add_argument("--python", default=sys.executable, help="the loaders' interpreter; --model needs one with torch and transformers")
+    parser.add_argument("--llama", type=int, metavar="WIDTH",
+                        help="wait for llama-server's first answer instead; a width of 1024 makes 130 MiB")
+    parser.add_argument("--python", default=sys.executable,
+                        help="the loaders' interpreter; --model and --llama need build/ecosystem/bin/python")
     parser.add_argument("--rates", action="store_true", help="print each second the Mbit/s from the bucket, and to each reader")
     options = parser.parse_args()
     tempfile.tempdir = private_directory()
@@ -135,10 +152,8 @@ def main() -> int:
     hosts = [Host(i + 1, 0) for i in range(3 + options.readers)]
     for host in hosts:
         host.prefix = ["nsenter", f"--net=/run/netns/{host.name}"]  # This process has to see their mounts.
-    model = options.model or tempfile.mkdtemp()
-    if not options.model:
-        cold_start_loader.generate(model, options.shards, options.shard_size)
-    rows = [run_row(options, hosts, model, name, mode) for name in options.systems for mode in (["pretrained"] if options.model else options.modes)]
+    model, modes = prepare_model(options)
+    rows = [run_row(options, hosts, model, name, mode) for name in options.systems for mode in modes]
     return int(not all(rows))
 
 

@@ -6,10 +6,13 @@ import mmap
 import os
 import random
 import sys
+import zlib
 from collections.abc import Callable
 
+ECOSYSTEM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "ecosystem")
 MIB = 1 << 20
 HEADER, TENSORS = 4096, 32  # of a shard
+LLAMA_PORT = 8000  # plus the loader's number; the loaders share a private network namespace
 ORIGINALS: list[int] = []  # descriptors of the shards, with which the loaded bytes are compared
 
 
@@ -57,10 +60,21 @@ def from_pretrained(directory: str) -> float:
     return sum(float(tensor.detach().sum()) for tensor in transformers.AutoModel.from_pretrained(directory).parameters())
 
 
+def ask_llama(directory: str, number: int) -> int:
+    """Starts the llama-server that lies beside this interpreter, and waits for its first answer."""
+    sys.path.append(ECOSYSTEM)
+    import llama_server
+
+    program = os.path.join(os.path.dirname(sys.executable), "llama-server")
+    with llama_server.serve([program, "--model", f"{directory}/model.gguf"], LLAMA_PORT + number) as server:
+        return zlib.crc32(repr(server.answer()).encode())
+
+
 def main(mode: str, number: int, original: str) -> None:
     ORIGINALS.extend(os.open(path, os.O_RDONLY) for path in sorted(glob.glob(f"{original}/*")))
     loaders: dict[str, Callable[[str], float]] = {
         "in-turn": read_in_turn, "warm": read_in_turn, "pretrained": from_pretrained,
+        "llama": lambda directory: ask_llama(directory, number),
         "mapped": lambda directory: touch_tensors(directory, 0), "own-order": lambda directory: touch_tensors(directory, number)}
     print("started", flush=True)
     for line in sys.stdin:

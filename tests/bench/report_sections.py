@@ -12,6 +12,7 @@ from typing import Any
 from fanout_rows import SIMULATOR
 
 HERE = pathlib.Path(__file__).resolve().parent
+ECOSYSTEM = HERE.parents[1] / "build/ecosystem"
 NAMES = {"remora": "Remora", "juicefs": "JuiceFS", "dragonfly": "Dragonfly", "in-place": "Remora", "rclone": "rclone", "zstd": "zstd --patch-from"}
 LOOKUPS = {"stat": "200 × `stat` of `a/b/c/file`", "import": "import seven Python packages"}
 NUMBER = r"(\d+\.?\d*)"
@@ -72,6 +73,22 @@ def cold_start(runner: Runner) -> Iterator[Cell]:
              "8 nodes, unlimited bucket, mapped": "8 160 --modes mapped --fast-bucket"}
     for label, case in cases.items():
         yield from load_model(runner, label, case, 32)
+
+
+def llama(runner: Runner) -> Iterator[Cell]:
+    if not (ECOSYSTEM / "bin/llama-server").exists():
+        raise Missing("it needs the environment that tests/ecosystem/run.sh makes")
+    systems = ["remora", *filter(shutil.which, ["juicefs", "rclone"])]
+    width = 1024 if runner.scale == 1 else 256
+
+    output = runner.run("cold_start.sh", f"8 160 --llama {width} --systems {' '.join(systems)}",
+                        "--python", str(ECOSYSTEM / "bin/python"))
+    rows = find(rf"^([\w-]+) .* last {NUMBER} s .* the bucket sent {NUMBER}.* local directory {NUMBER}", output)
+    for system, seconds, sent, _ in rows:
+        yield NAMES[system], "first answer", float(seconds)
+        yield NAMES[system], "from the bucket (copies)", float(sent)
+    yield "a local directory", "first answer", min(float(row[-1]) for row in rows)
+    yield "a local directory", "from the bucket (copies)", 0
 
 
 def slow_disk(runner: Runner) -> Iterator[Cell]:
@@ -174,4 +191,4 @@ def local(runner: Runner) -> Iterator[Cell]:
 SECTIONS: dict[str, Callable[[Runner], Iterator[Cell]]] = {
     "cold-start": cold_start, "weights": weights, "shared": shared, "writing": writing, "juicefs": juicefs, "local": local, "s3": s3,
     "slow-disk": slow_disk, "in-place": in_place, "fan-out": fan_out, "simulated": simulated,
-    "shared-cached": shared_cached, "upload": upload}
+    "shared-cached": shared_cached, "upload": upload, "llama": llama}

@@ -1,4 +1,8 @@
-"""A tiny model for llama.cpp. A test that imports this module is skipped without gguf or numpy."""
+"""A tiny model for llama.cpp. A test that imports this module is skipped without gguf or numpy.
+
+`llama_model.py PATH WIDTH LAYERS` writes one of another size."""
+import sys
+
 import pytest
 
 HEADS = 4
@@ -41,3 +45,7 @@ def make_model(path, width=256, layers=4):
     writer.write_kv_data_to_file()
     writer.write_tensors_to_file()
     writer.close()
+
+
+if __name__ == "__main__":
+    make_model(sys.argv[1], *map(int, sys.argv[2:]))

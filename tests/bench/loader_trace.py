@@ -17,6 +17,7 @@ import pathlib
 from typing import NamedTuple
 
 DIRECTORY = pathlib.Path(__file__).with_name("loaders")
+READS = ("read", "direct", "populate", "touch")
 
 
 class Step(NamedTuple):
@@ -34,6 +35,16 @@ class Step(NamedTuple):
 class Trace(NamedTuple):
     files: dict[str, int]  # path → size
     phases: list[list[Step]]  # A `wait` separates them.
+
+    def bytes_read(self) -> int:
+        """A byte that is read twice counts once."""
+        reads = sorted((step.file, step.offset, step.offset + step.length)
+                       for phase in self.phases for step in phase if step.action in READS)
+        total, counted_to = 0, [0] * len(self.files)
+        for file, start, end in reads:
+            total += max(0, end - max(start, counted_to[file]))
+            counted_to[file] = max(counted_to[file], end)
+        return total
 
 
 def names() -> list[str]:

@@ -9,12 +9,26 @@ import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
+import loader_trace
 from fanout_rows import SIMULATOR
 
 HERE = pathlib.Path(__file__).resolve().parent
 ECOSYSTEM = HERE.parents[1] / "build/ecosystem"
 NAMES = {"remora": "Remora", "juicefs": "JuiceFS", "dragonfly": "Dragonfly", "in-place": "Remora", "rclone": "rclone", "zstd": "zstd --patch-from"}
 LOOKUPS = {"stat": "200 × `stat` of `a/b/c/file`", "import": "import seven Python packages"}
+LOADERS = {"safetensors": "transformers, one mapped safetensors file",
+           "safetensors-shards": "transformers, five shards",
+           "gguf": "llama.cpp, a GGUF file",
+           "runai": "Run:ai Model Streamer, five shards",
+           "runai-threads": "the same without `O_DIRECT`",
+           "parquet-column": "PyArrow, a narrow Parquet column",
+           "parquet-wide": "PyArrow, one of eight equal columns",
+           "parquet-all": "PyArrow, all columns",
+           "lance": "Lance, 30 random rows",
+           "hdf5": "h5py, a slice",
+           "epoch-file": "DataLoader, a shuffled epoch of one file",
+           "epoch-mapped": "the same through `numpy.memmap`",
+           "epoch-small-files": "DataLoader, a shuffled epoch of 800 files"}
 NUMBER = r"(\d+\.?\d*)"
 Cell = tuple[str, str, float]  # The row, the column and the value. Values are seconds, unless the column's name ends with a unit in parentheses.
 
@@ -83,7 +97,7 @@ def llama(runner: Runner) -> Iterator[Cell]:
 
     output = runner.run("cold_start.sh", f"8 160 --llama {width} --systems {' '.join(systems)}",
                         "--python", str(ECOSYSTEM / "bin/python"))
-    rows = find(rf"^([\w-]+) .* last {NUMBER} s .* the bucket sent {NUMBER}.* local directory {NUMBER}", output)
+    rows = find(rf"^([\w-]+) .* last {NUMBER} s .* sent {NUMBER}.* local directory {NUMBER}", output)
     for system, seconds, sent, _ in rows:
         yield NAMES[system], "first answer", float(seconds)
         yield NAMES[system], "from the bucket (copies)", float(sent)
@@ -99,6 +113,14 @@ def slow_disk(runner: Runner) -> Iterator[Cell]:
 
 def in_place(runner: Runner) -> Iterator[Cell]:
     yield from load_model(runner, "8 nodes", "8 120 --modes in-turn --systems in-place" + " rclone" * bool(shutil.which("rclone")), 12)
+
+
+def loaders(runner: Runner) -> Iterator[Cell]:
+    output = runner.run("compare_loaders.py", f"{' '.join(LOADERS)} --runs {runner.scaled(3)} --baseline")
+    for name, seconds, fetched in find(rf"^([\w-]+) +{NUMBER} s +{NUMBER} MiB", output):
+        yield LOADERS[name], "time", float(seconds)
+        yield LOADERS[name], "read (MiB)", loader_trace.load(name).bytes_read() / (1 << 20)
+        yield LOADERS[name], "fetched (MiB)", float(fetched)
 
 
 def fan_out(runner: Runner) -> Iterator[Cell]:
@@ -191,4 +213,4 @@ def local(runner: Runner) -> Iterator[Cell]:
 SECTIONS: dict[str, Callable[[Runner], Iterator[Cell]]] = {
     "cold-start": cold_start, "weights": weights, "shared": shared, "writing": writing, "juicefs": juicefs, "local": local, "s3": s3,
     "slow-disk": slow_disk, "in-place": in_place, "fan-out": fan_out, "simulated": simulated,
-    "shared-cached": shared_cached, "upload": upload, "llama": llama}
+    "shared-cached": shared_cached, "upload": upload, "llama": llama, "loaders": loaders}

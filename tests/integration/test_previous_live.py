@@ -1,5 +1,6 @@
 """A cluster of an earlier release is upgraded node by node, while programs write, lock, save and load models
 in its mounts. None sees an error. The same holds for a rollback to the last release."""
+# Labels: gate
 import collections
 import functools
 import hashlib

@@ -73,6 +73,21 @@ class Rules:
         return [request for request in self.proxy.requests
                 if request.method == "PUT" and "v/data/" in urllib.parse.unquote(request.target)]
 
+    @releases.needs_0_5
+    def test_0_5_calls_the_store_of_every_node_too_new_even_after_the_volume_is_deleted(self):
+        cluster = self.cluster()
+        cache = cluster.add_cache("cache")
+        cluster.create("v")
+        cache.cli("ls", "v")
+        cluster[1].cli("volume", "delete", "v", "--yes")
+
+        for node in cache, cluster[1]:
+            self.assertEqual(node.stop(), 0)
+            node.program = releases.RELEASE_0_5
+            self.assertEqual(node.start(wait=False).process.wait(remora.READY_S), 1)
+            self.assertIn("was written by a newer version (format 8", node.tail())
+            self.assertNotIn("damaged", node.tail())
+
     def test_a_damaged_upload_is_refused_and_repeated(self):
         cluster = self.cluster(endpoint=self.proxy.url)
         cluster.create("v")

@@ -235,7 +235,9 @@ struct node_mount {
     struct mount_open_drafts open_drafts;
     struct mount_locks locks;
     struct replica_list unmarked; /* marks.c; under the lock of inodes */
+    size_t unseen_records;        /* marks.c; loop only */
     bool is_searching_copies;     /* saves.c; loop only */
+    _Atomic uint64_t last_closer; /* closer.c */
     _Atomic uint64_t snapshot;    /* that the picture shows; set after the picture */
     uint64_t undone;              /* replica_view_reader_undone, as of the picture; loop only */
     bool is_edited;               /* by an app, in the step in hand; loop only */

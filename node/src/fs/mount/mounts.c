@@ -2,7 +2,9 @@
 #include "fs/mount/calls/database.h"
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/calls/opened.h"
+#include "fs/mount/edits/closer.h"
 #include "fs/mount/edits/holds.h"
+#include "fs/mount/edits/marks.h"
 #include "fs/mount/edits/open_drafts.h"
 #include "fs/mount/edits/saves.h"
 #include "fs/mount/kernel/cache.h"
@@ -74,6 +76,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_handles_free_all(mount);
     mount_requests_free_all(mount);
     mount_open_drafts_close(mount);
+    mount_closer_forget(mount);
     mount_grow_close(mount);
     mount_changes_close(mount);
     mount_outdated_close(mount);
@@ -378,6 +381,7 @@ static void on_tick(void *context)
         is_waiting |= mount_carry_is_due(mount) && mount->picture == NULL;
         mount_state_compact(mount);
         mount_saves_tick(mount, now_ms);
+        mount_closer_forget(mount);
         if (mount->options.shared)
             mount_shared_files_tick(mount);
         mount_shared_pages_tick(mount);
@@ -426,10 +430,11 @@ void node_mounts_stepped(struct node_mounts *mounts, const struct replica_kv_bat
         const bool has_changed = mount->picture != NULL && log != NULL &&
                                  (mount->intent.record.kind != MOUNT_INTENT_NONE ||
                                   (log->count > 0 && replica_view_reader_is_stale(log, &mount->origin.view)));
+        const bool is_unseen = mount_marks_end_step(mount, log);
         mount_shared_dentries_stepped(mount);
         if (mount->options.shared && (has_changed || (log != NULL && mount->shared.tentative.n > 0)))
             mount_shared_stepped(mount);
-        else if (has_changed)
+        else if (has_changed && !is_unseen)
             publish_step(mount);
         mount_shared_dentries_stepped(mount);
         if (has_changed && mount->follow.is_held)

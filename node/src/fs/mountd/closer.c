@@ -19,20 +19,35 @@
 
 #define FATE_SHIFT 8 /* in the reply, above the identity */
 
-static bool read_proc(pid_t thread, const char *name, char *ret_text, size_t size)
+static void close_proc(int *fd)
 {
-    char path[48];
-    snprintf(path, sizeof path, "/proc/%d/%s", (int)thread, name);
+    if (*fd >= 0)
+        close(*fd);
+    *fd = -1;
+}
 
-    const int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return false;
-    const ssize_t n = read(fd, ret_text, size - 1);
-    close(fd);
+/* Each read at offset 0 shows the present state. */
+static bool read_text(int fd, char *ret_text, size_t size)
+{
+    const ssize_t n = fd < 0 ? -1 : pread(fd, ret_text, size - 1, 0);
 
     if (n > 0)
         ret_text[n] = '\0';
     return n > 0;
+}
+
+/* *fd is -1 or that file, which stays open. */
+static bool read_proc(pid_t thread, const char *name, int *fd, char *ret_text, size_t size)
+{
+    char path[48];
+    if (read_text(*fd, ret_text, size))
+        return true;
+
+    /* An open file fails with ESRCH once its thread has ended, even if a new thread has the same id. */
+    close_proc(fd);
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)thread, name);
+    *fd = open(path, O_RDONLY | O_CLOEXEC);
+    return read_text(*fd, ret_text, size);
 }
 
 /* The name may contain spaces and parentheses, so the count begins at its end. Returns 0 for a missing field. */
@@ -48,7 +63,11 @@ static unsigned long read_field(const char *stat, int field)
 static enum mountd_closer_fate find_cause_of_exit(pid_t thread)
 {
     char stat[1024];
-    if (!read_proc(thread, "stat", stat, sizeof stat))
+    int fd = -1;
+
+    const bool is_read = read_proc(thread, "stat", &fd, stat, sizeof stat);
+    close_proc(&fd);
+    if (!is_read)
         return MOUNTD_CLOSER_HIDDEN;
 
     const int status = (int)read_field(stat, FIELD_EXIT_CODE);
@@ -60,13 +79,13 @@ static enum mountd_closer_fate find_cause_of_exit(pid_t thread)
     return status == 0 && is_signaled ? MOUNTD_CLOSER_HIDDEN : MOUNTD_CLOSER_LIVES;
 }
 
-enum mountd_closer_fate mountd_closer_find_fate(pid_t thread)
+static enum mountd_closer_fate find_fate(pid_t thread, int *kept)
 {
     char statm[128], *at = statm;
     unsigned long pages[4]; /* in total, resident, shared, of code */
 
     /* execve(2) closes descriptors while it holds a lock that `stat` would wait for. `statm` does not. */
-    if (!read_proc(thread, "statm", statm, sizeof statm))
+    if (!read_proc(thread, "statm", kept, statm, sizeof statm))
         return MOUNTD_CLOSER_HIDDEN;
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++)
         pages[i] = strtoul(at, &at, 10);
@@ -76,6 +95,15 @@ enum mountd_closer_fate mountd_closer_find_fate(pid_t thread)
 
     /* At that point, the process has its new memory, but no code in it yet. */
     return pages[3] == 0 ? MOUNTD_CLOSER_EXECUTES : MOUNTD_CLOSER_LIVES;
+}
+
+enum mountd_closer_fate mountd_closer_find_fate(pid_t thread)
+{
+    int fd = -1;
+    const enum mountd_closer_fate fate = find_fate(thread, &fd);
+
+    close_proc(&fd);
+    return fate;
 }
 
 static bool are_in_one_process(pid_t thread, pid_t other)
@@ -98,7 +126,7 @@ static enum mountd_closer_identity identify(pid_t closer, pid_t opener)
     return MOUNTD_CLOSER_UNKNOWN;
 }
 
-struct mountd_closer mountd_closer_examine(pid_t closer, pid_t opener)
+struct mountd_closer mountd_closer_examine_again(pid_t closer, pid_t opener, int *kept)
 {
     struct mountd_closer result = {MOUNTD_CLOSER_UNKNOWN, MOUNTD_CLOSER_LIVES};
     if (closer == 0)
@@ -106,7 +134,16 @@ struct mountd_closer mountd_closer_examine(pid_t closer, pid_t opener)
 
     result.identity = identify(closer, opener);
     if (result.identity != MOUNTD_CLOSER_OTHER)
-        result.fate = mountd_closer_find_fate(closer);
+        result.fate = find_fate(closer, kept);
+    return result;
+}
+
+struct mountd_closer mountd_closer_examine(pid_t closer, pid_t opener)
+{
+    int fd = -1;
+    const struct mountd_closer result = mountd_closer_examine_again(closer, opener, &fd);
+
+    close_proc(&fd);
     return result;
 }
 

@@ -29,6 +29,9 @@ struct mountd_closer {
 
 /* A thread's id is 0 if it is in a PID namespace that the mount does not see. */
 struct mountd_closer mountd_closer_examine(pid_t closer, pid_t opener);
+/* The same for a caller that expects the same closer again. Opening a file in /proc costs twice as much as
+ * reading it, so *kept stays open until the caller closes it. It is -1, or from a call for that closer. */
+struct mountd_closer mountd_closer_examine_again(pid_t closer, pid_t opener, int *kept);
 enum mountd_closer_fate mountd_closer_find_fate(pid_t thread);
 
 /* The helper's side of MOUNTD_CLOSER, and the node's. The result is UNKNOWN and LIVES if the reply is an error. */

@@ -24,11 +24,40 @@ static bool are_ids_of_helper(const struct node_mount *mount)
     return mount->options.fd < 0 && mountd_client_has_other_pids();
 }
 
-struct mountd_closer mount_closer_examine(const struct node_mount *mount, pid_t closer, pid_t opener)
+/* A program that closes one file usually closes many. `last_closer` has that thread in its high half, and its
+ * open file in /proc in the low half. It is 0 while there is none, or while a thread uses it. */
+static void set_last_closer(struct node_mount *mount, uint64_t last)
+{
+    const uint64_t replaced = atomic_exchange(&mount->last_closer, last);
+    if (replaced != 0)
+        close((int)(uint32_t)replaced);
+}
+
+void mount_closer_forget(struct node_mount *mount)
+{
+    set_last_closer(mount, 0);
+}
+
+static struct mountd_closer examine_here(struct node_mount *mount, pid_t closer, pid_t opener)
+{
+    uint64_t last = atomic_load(&mount->last_closer);
+    int kept = -1;
+
+    if (last != 0 && (pid_t)(last >> 32) == closer &&
+        atomic_compare_exchange_strong(&mount->last_closer, &last, 0))
+        kept = (int)(uint32_t)last;
+
+    const struct mountd_closer result = mountd_closer_examine_again(closer, opener, &kept);
+    if (kept >= 0)
+        set_last_closer(mount, (uint64_t)closer << 32 | (uint32_t)kept);
+    return result;
+}
+
+struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer, pid_t opener)
 {
     struct mountd_closer result = {MOUNTD_CLOSER_UNKNOWN, MOUNTD_CLOSER_HIDDEN};
     if (closer == 0 || !are_ids_of_helper(mount))
-        result = mountd_closer_examine(closer, opener);
+        result = examine_here(mount, closer, opener);
 
     /* An unprivileged node may not read the exit code of another user's program either. */
     if (result.fate == MOUNTD_CLOSER_HIDDEN && mountd_client_has_helper()) {

@@ -9,7 +9,9 @@
 #include "fs/mountd/closer.h"
 
 /* The fate is never HIDDEN: a process whose death nobody can see counts as one that has exited. */
-struct mountd_closer mount_closer_examine(const struct node_mount *mount, pid_t closer, pid_t opener);
+struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer, pid_t opener);
+/* Closes the file in /proc that the mount keeps for its last closer. The loop may call this too. */
+void mount_closer_forget(struct node_mount *mount);
 
 /* In ascending order of certainty. */
 enum mount_copy {

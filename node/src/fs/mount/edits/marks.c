@@ -52,12 +52,17 @@ static int mark_file(struct node_mount *mount, const struct mount_inode *inode, 
 
 /* The file stays in the queue after an error, and if its state has changed again meanwhile. */
 static int write_first(struct node_mount *mount, struct mount_inode *inode, struct replica_view *view,
-                       struct replica_kv_batch *log)
+                       struct replica_kv_batch *log, bool *concerns_readers)
 {
     struct mount_inode_save *save = &inode->save;
 
     pthread_mutex_lock(&mount->inodes.lock);
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
+
+    /* Readers of the picture use a mark only to recognize an abandoned file (mount_saves_note_open). A new file
+     * that its writer has closed was not abandoned before, or it would count as a replacement. */
+    if (mark != REPLICA_VIEW_MARK_NONE || !save->rules.may_be_closed || save->rules.replaces)
+        *concerns_readers = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 
     const int rv = mark_file(mount, inode, mark, view, log);
@@ -83,15 +88,22 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
     return 0;
 }
 
-int mount_marks_write(struct node_mount *mount, struct replica_view *view, struct replica_kv_batch *log)
+static int write_queue(struct node_mount *mount, struct replica_view *view, struct replica_kv_batch *log,
+                       bool *concerns_readers)
 {
     struct mount_inode *inode;
     int rv = 0;
     assert(mounts_is_on_loop(mount));
 
     while (rv == 0 && (inode = first_queued(mount)) != NULL)
-        rv = write_first(mount, inode, view, log);
+        rv = write_first(mount, inode, view, log, concerns_readers);
     return rv;
+}
+
+int mount_marks_write(struct node_mount *mount, struct replica_view *view, struct replica_kv_batch *log)
+{
+    bool concerns_readers = false;
+    return write_queue(mount, view, log, &concerns_readers);
 }
 
 /* The edit */
@@ -105,7 +117,23 @@ struct marking {
 static int run_marking(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct marking *marking = context;
-    return mount_marks_write(marking->mount, view, log);
+    struct node_mount *mount = marking->mount;
+    bool concerns_readers = log->count > 0;
+
+    const int rv = write_queue(mount, view, log, &concerns_readers);
+    if (rv == 0 && !concerns_readers)
+        mount->unseen_records = log->count;
+    return rv;
+}
+
+bool mount_marks_end_step(struct node_mount *mount, const struct replica_kv_batch *log)
+{
+    const size_t records = mount->unseen_records;
+    assert(mounts_is_on_loop(mount));
+
+    /* The step may have gone on to change other things. */
+    mount->unseen_records = 0;
+    return records > 0 && log != NULL && log->count == records;
 }
 
 /* After an error, the next commit writes the marks before it decides anything. So the close succeeds. */

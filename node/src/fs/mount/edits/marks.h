@@ -20,6 +20,9 @@ void mount_marks_note_commit(struct node_mount *mount, struct mount_inode *inode
 void mount_marks_request(struct node_mount *mount);
 /* In a step. Writes them. Errors: CORRUPT, IO, NOMEM. */
 int mount_marks_write(struct node_mount *mount, struct replica_view *view, struct replica_kv_batch *log);
+/* After each step; log may be NULL. Returns whether it has only removed a mark that no reader of the picture
+ * needs to know about. Each small file causes such a step, and a new picture would be most of its cost. */
+bool mount_marks_end_step(struct node_mount *mount, const struct replica_kv_batch *log);
 
 /* Loop only. What the view shows of an inode, and its path. ret_text has room for REPLICA_PATH_MAX + 1 bytes.
  * Errors: NOTFOUND (the view is gone), and those of mount_inodes_path and replica_view_unfinished_state. */

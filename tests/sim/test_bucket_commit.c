@@ -91,7 +91,8 @@ static void a_large_commit_bypasses_the_voters(void **state)
     test_bucket_default(&test, 1, 5);
     const struct replica_content_id content = test_bucket_publish(&test, WRITER, "a", 7 * MIB + 5, 1);
     assert_int_equal(received_by_voters(&test), 0);
-    assert_in_range(sent_by(&test, WRITER), content.length, content.length + INDEX_BYTES_MAX);
+    assert_in_range(sent_by(&test, WRITER) - 8 * 512 /* the leaf ids of its chunks */, content.length,
+                    content.length + INDEX_BYTES_MAX);
     assert_int_equal(puts_by(&test, WRITER), 4 /* objects of 2 MiB */);
     assert_true(test_bucket_covers(&test, WRITER, &content, replica_catalog_is_usable));
     assert_false(test_bucket_covers(&test, WRITER, &content, replica_catalog_is_verified));

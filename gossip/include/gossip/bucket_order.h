@@ -79,6 +79,9 @@ struct gossip_bucket_order {
     char other_bucket[GOSSIP_BUCKET_ADDRESS_MAX + 1];
     char other_key[GOSSIP_BUCKET_KEY_MAX + 1];
     struct replica_buffer bytes;
+    /* DIGEST and PUT: so many zeros end `bytes`, and the shell replaces them with the leaf ids of the extents
+     * (replica/object_head.h). */
+    size_t leaf_ids_size;
     struct replica_extent *extents;
     size_t extents_n;
     uint64_t offset, size;

@@ -1,7 +1,7 @@
 /* leaves: serves scattered reads with leaves of 64 KiB, where the swarm would fetch chunks of 1 MiB.
  *
- * Leaves come from a peer or from an origin, and are kept only in bounded memory. They are an optimization:
- * the module reports no errors, and refers every read that it cannot serve to the swarm.
+ * Leaves come from a peer, a bucket or an origin, and are kept only in bounded memory. They are an
+ * optimization: the module reports no errors, and refers every read that it cannot serve to the swarm.
  * docs/internals/protocol-leaves.md has the rules.
  *
  * The module is pure. A shell calls these functions between steps, unless a comment says otherwise. */
@@ -83,7 +83,7 @@ void gossip_leaves_serve_prepare(struct gossip_leaves_upload *upload, struct rep
 void gossip_leaves_serve_end(struct gossip_leaves *leaves, struct gossip_leaves_upload *upload);
 
 struct gossip_leaves_status {
-    uint64_t peer_bytes, origin_bytes; /* received */
+    uint64_t peer_bytes, origin_bytes; /* received; the latter also from buckets */
     uint64_t fallbacks;                /* accepted reads that had to fetch chunks after all */
     uint64_t memory_bytes;
 };

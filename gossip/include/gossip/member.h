@@ -64,6 +64,8 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_EXPIRY        (1u << 16)
 #define GOSSIP_FEATURE_LEAVES        (1u << 17) /* gossip/leaves.h. No volume records it. */
 #define GOSSIP_FEATURE_CLOUD_BUCKETS (1u << 18) /* a bucket on Google Cloud or Azure */
+/* A voter registers objects that have leaf ids: replica/object_head.h. No volume records it. */
+#define GOSSIP_FEATURE_LEAF_IDS (1u << 19)
 /* An older node cannot decode the record of a volume with one of these, so it gets a placeholder. */
 #define GOSSIP_OPAQUE_FEATURES (GOSSIP_FEATURE_ORIGIN_TYPES | GOSSIP_FEATURE_CLOUD_BUCKETS)
 /* The features that a volume can ask for. */
@@ -78,7 +80,7 @@ enum gossip_member_state {
 #define GOSSIP_FEATURES                                                                                      \
     (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_SUPPLIES | GOSSIP_FEATURE_ORIGIN_TYPES |                      \
      GOSSIP_FEATURE_REMOVALS | GOSSIP_FEATURE_TWO_WAY | GOSSIP_FEATURE_LINKS | GOSSIP_FEATURE_EXPIRY |       \
-     GOSSIP_FEATURE_LEAVES | GOSSIP_FEATURE_CLOUD_BUCKETS)
+     GOSSIP_FEATURE_LEAVES | GOSSIP_FEATURE_CLOUD_BUCKETS | GOSSIP_FEATURE_LEAF_IDS)
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */

@@ -213,6 +213,7 @@ void leaves_destroy(struct gossip_leaves **leaves)
     if (gone == NULL)
         return;
 
+    leaves_bucket_destroy(&gone->bucket);
     REPLICA_LIST_EACH (struct leaves_file, file, &gone->files_by_use, by_use) {
         REPLICA_LIST_EACH (struct leaves_part, part, &file->parts, in_file)
             leaves_free_part(part);
@@ -253,6 +254,7 @@ void leaves_tick(struct gossip_leaves *leaves, struct gossip_update *update)
     if (leaves->now_ms >= leaves->sweep_ms) {
         expire_parts(leaves);
         expire_files(leaves);
+        leaves_bucket_expire(leaves->bucket, leaves->now_ms);
         leaves->sweep_ms = leaves->now_ms + SWEEP_MS;
     }
     if (leaves->held > 0)

@@ -4,13 +4,14 @@
  *   leaves_pattern.c  which reads are scattered
  *   leaves_stride.c   which reads will follow
  *   leaves_read.c     local reads
- *   leaves_fetch.c    getting a part from a peer or an origin
+ *   leaves_fetch.c    getting a part from a peer, a bucket or an origin
+ *   leaves_bucket.c   downloading and proving the leaves of a volume's own bucket
  *   leaves_serve.c    the requests of peers
  *
  * A *part* is a range of leaves that one request fetches:
  *
  *   QUEUED ──▸ ASKING a voter, and the peers that it names ──▸ READY ──old, displaced or purged──▸ freed
- *                 └──none has it──▸ DOWNLOADING from the origin ──┘
+ *                 └──none has it──▸ DOWNLOADING ──────────────────┘
  *
  * A part that fails is freed. A waiting read ends when all of its leaves are READY, or one has no part.
  *
@@ -19,6 +20,7 @@
 #ifndef GOSSIP_SRC_LEAVES_H
 #define GOSSIP_SRC_LEAVES_H
 
+#include "transfer/leaves_bucket.h"
 #include "transfer/leaves_pattern.h"
 #include "transfer/leaves_stride.h"
 #include "transfer/leaves_wire.h"
@@ -44,7 +46,7 @@ struct leaves_file {
     struct leaves_pattern pattern;
     struct leaves_history history;
     struct replica_list parts; /* the latest first */
-    bool is_shared;            /* Other nodes have or need the same chunks. */
+    bool is_shared;            /* Other nodes have or need its chunks, or it has no leaf ids. */
     bool was_served;           /* Its last accepted read got its leaves. */
     /* The chunks from the lowest miss to the highest, and the first that a shuffled epoch may still lack. */
     uint32_t missed_first, missed_end, epoch_next;
@@ -69,7 +71,10 @@ struct leaves_part {
     uint64_t number; /* of the question */
     struct replica_id sources[1 + LEAVES_OTHERS_MAX];
     size_t sources_n, asked_n;
-    struct bucket_download download;
+    union {
+        struct bucket_download download; /* from an origin */
+        struct leaves_bucket_read bucket_read;
+    };
 
     uint8_t bytes[];
 };
@@ -90,6 +95,7 @@ struct gossip_leaves {
     struct replica_list parts[LEAVES_STATES_N]; /* the oldest first */
     uint32_t held;                              /* their leaves */
     uint64_t questions;
+    struct leaves_bucket *bucket; /* NULL until a part needs it */
     struct leaves_pause {
         struct replica_id id; /* a volume or a peer */
         uint64_t until_ms;

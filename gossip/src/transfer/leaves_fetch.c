@@ -16,13 +16,63 @@ static void fail_part(struct leaves_part *part)
     leaves_free_part(part);
 }
 
+static void complete_part(struct leaves_part *part)
+{
+    part->leaves->swarm->received_bytes += leaves_wire_size(&part->file->content, part->range);
+    leaves_move_part(part, LEAVES_READY);
+}
+
 static void fill_part(struct leaves_part *part, const uint8_t *bytes, size_t n)
 {
     assert(n == leaves_wire_size(&part->file->content, part->range));
 
     memcpy(part->bytes, bytes, n);
-    part->leaves->swarm->received_bytes += n;
-    leaves_move_part(part, LEAVES_READY);
+    complete_part(part);
+}
+
+/* The volume's own bucket */
+
+static void end_bucket_read(struct leaves_bucket_read *read, int code)
+{
+    struct leaves_part *part = REPLICA_ITEM(read, struct leaves_part, bucket_read);
+
+    assert(part->state == LEAVES_DOWNLOADING);
+
+    switch (code) {
+    case 0:
+        part->leaves->status.origin_bytes += leaves_wire_size(&read->content, read->range);
+        complete_part(part);
+        break;
+    case REPLICA_E_ABSENT:
+        /* An older release has uploaded the file. The volume's other files may have leaf ids. */
+        part->file->is_shared = true;
+        leaves_free_part(part);
+        break;
+    case REPLICA_E_NOTFOUND:
+    case REPLICA_E_MISMATCH:
+        /* This concerns one chunk or object. The swarm finds other locations, and reports any damage. */
+        leaves_free_part(part);
+        break;
+    default:
+        fail_part(part);
+        break;
+    }
+}
+
+static void download_from_bucket(struct leaves_part *part)
+{
+    struct gossip_leaves *leaves = part->leaves;
+
+    part->bucket_read = (struct leaves_bucket_read){.volume = part->file->volume,
+                                                    .content = part->file->content,
+                                                    .range = part->range,
+                                                    .bytes = part->bytes,
+                                                    .done = end_bucket_read};
+    leaves_move_part(part, LEAVES_DOWNLOADING);
+
+    const int rv = leaves_bucket_start(&leaves->bucket, leaves->swarm, &part->bucket_read);
+    if (rv != 0)
+        end_bucket_read(&part->bucket_read, rv);
 }
 
 /* The origin */
@@ -49,7 +99,7 @@ static int on_part_downloaded(struct gossip_bucket *bucket, void *context, const
     return 0;
 }
 
-static void download_part(struct leaves_part *part, struct gossip_update *update)
+static void download_from_origin(struct leaves_part *part, struct gossip_update *update)
 {
     const struct gossip_swarm *swarm = part->leaves->swarm;
     const struct swarm_bucket_ops *ops = swarm->bucket_ops;
@@ -58,7 +108,7 @@ static void download_part(struct leaves_part *part, struct gossip_update *update
     struct replica_content_id donor;
 
     /* An untrusted node prefers the voters' relay, because it cannot pass on what it downloads. */
-    if (!replica_contents_origin_is(&file->content) || !ops->is_readable(swarm->bucket, &file->volume) ||
+    if (!ops->is_readable(swarm->bucket, &file->volume) ||
         !ops->origin_trusts(swarm->bucket, &file->volume, NULL) ||
         ops->origin_find(swarm->bucket, &file->volume, &file->content, &object) != 0) {
         fail_part(part);
@@ -168,8 +218,10 @@ static void ask_next_source(struct leaves_part *part, struct gossip_update *upda
     /* A request for the chunk makes its owner fetch and keep it for the whole group. */
     if (reads_through_group(swarm, &part->file->volume))
         leaves_free_part(part);
+    else if (replica_contents_origin_is(&part->file->content))
+        download_from_origin(part, update);
     else
-        download_part(part, update);
+        download_from_bucket(part);
 }
 
 static void start_part(struct leaves_part *part, struct gossip_update *update)

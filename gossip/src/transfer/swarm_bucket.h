@@ -45,8 +45,7 @@ struct bucket_download {
     struct replica_id volume, object;
     const struct replica_extent *extents; /* They are stored, and reported by PIECE events. */
     size_t extents_n;
-    uint64_t offset,
-        size; /* Without extents, these bytes are the answer's data. Only an origin has an offset. */
+    uint64_t offset, size; /* Without extents, these bytes are the answer's data. */
     bucket_done_fn *done;
     void *context;
     struct replica_buffer

@@ -66,6 +66,15 @@ static bool has_seat(const struct gossip_swarm *swarm, const struct replica_id *
     return entry != NULL && gossip_configuration_has_seat(&entry->configuration, &swarm->self);
 }
 
+bool swarm_import_reaches(struct gossip_swarm *swarm, const struct replica_id *volume)
+{
+    if (!open_imports(swarm, volume))
+        return false;
+
+    /* A voter never skips its bucket, because two voters would then wait for each other. */
+    return !replica_id_equal(&swarm->imports->failed_volume, volume) || has_seat(swarm, volume);
+}
+
 bool swarm_import_locate(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t slot,
                          struct replica_location *ret_location)
 {
@@ -253,7 +262,6 @@ static void probe(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
         swarm_import_free_job(job);
 }
 
-/* A voter never skips its bucket, because two voters would then wait for each other. */
 bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                        const struct replica_location *location)
 {
@@ -268,7 +276,7 @@ bool swarm_import_open(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     }
     import->fetch = fetch;
     import->began_ms = swarm->now_ms;
-    import->is_skipped = replica_id_equal(&swarm->imports->failed_volume, volume) && !has_seat(swarm, volume);
+    import->is_skipped = !swarm_import_reaches(swarm, volume);
     if (!swarm_origin_may_supply(swarm, volume, &fetch->content, NULL))
         import->is_skipped = true; /* Its downloads would help no other node. */
     else if (import->is_skipped && swarm->now_ms >= swarm->imports->probe_ms)

@@ -35,7 +35,7 @@ void replica_catalog_object_key(const struct replica_id *object, char ret_key[RE
 
 struct replica_object {
     struct replica_id id;
-    uint64_t size, index_size; /* The size includes the index. */
+    uint64_t size, index_size; /* The latter is that of the whole head (replica/object_head.h). */
 };
 
 struct replica_location {

@@ -34,6 +34,7 @@ struct replica_file_reading {
     struct replica_sketcher
         *sketcher; /* It gets each chunk before `observe`, under the lock. It may be NULL. */
     pthread_mutex_t *sketcher_lock;
+    struct replica_leaf_memo *leaf_memo; /* It gets the leaf ids of a large file. It may be NULL. */
 };
 
 /* ids: an array of as many as the length has chunks (replica/merkle.h); NULL: they are not hashed.

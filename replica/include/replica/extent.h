@@ -3,7 +3,8 @@
  * The pieces of a content (replica/contents.h) are numbered as *slots*: first ROOT and the PAGEs, as far as the content has
  * them, and then its CHUNKs. A bucket holds all slots, so it needs nothing else to yield verified data.
  *
- * An object starts with its *index*, which lists its extents. Their bytes follow in that order, with nothing in between.
+ * An object starts with its *index*, which lists its extents, and may go on with leaf ids (object_head.h).
+ * The bytes of the extents follow in their order, with nothing in between.
  * docs/internals/bucket-format.md has the encoding. Pure. */
 #ifndef REPLICA_EXTENT_H
 #define REPLICA_EXTENT_H

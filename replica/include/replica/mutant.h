@@ -320,6 +320,9 @@
     X(BUCKET_RELY_ON_MISSING, "new data does not rely on an object that the bucket has lost")                \
     X(BUCKET_LEAVE_LOST_TO_VOTERS, "a writer that knows of a loss uploads the data that it has")             \
     X(BUCKET_USE_ANY_SERVER, "a voter writes only to the server that the other voters use")                  \
+    X(LEAVES_TRUST_BUCKET, "leaves from a bucket must have their leaf ids")                                  \
+    X(LEAVES_TRUST_LEAF_IDS, "an object's leaf ids must lead to the id of their chunk")                      \
+    X(LEAVES_TRUST_CHUNK_IDS, "the chunk ids for leaves must lead to the content id")                        \
     X(BUCKET_REGISTER_ANY_SIZE, "an object is registered only if the bucket has it with the right size")     \
     X(BUCKET_REGISTER_ANY_AGE, "an object is registered only while the collector leaves it alone")           \
     X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \

@@ -12,6 +12,7 @@
 #include "replica/contents_buffer.h"
 #include "replica/contents_origin.h"
 #include "replica/error.h"
+#include "replica/object_head.h"
 #include "replica/pack.h"
 #include "world/inside.h"
 #include "world/origin.h"
@@ -108,6 +109,22 @@ static bool pass_segment(struct transfer *transfer, struct lane *lane, uint64_t 
 
 /* Starting */
 
+static void write_leaf_ids(const struct gossip_bucket_order *order, struct replica_buffer *body)
+{
+    struct replica_head_cursor cursor = {0};
+    struct replica_extent chunk;
+
+    for (size_t at = order->bytes.size - order->leaf_ids_size; at < order->bytes.size;) {
+        struct replica_leaf_ids leaves = {0};
+        if (!replica_object_head_next(order->extents, order->extents_n, &cursor, &chunk))
+            abort();
+
+        (void)replica_merkle_leaves(body->data + chunk.offset, replica_extent_size(&chunk), leaves.ids);
+        memcpy(body->data + at, &leaves, sizeof leaves);
+        at += sizeof leaves;
+    }
+}
+
 static int make_body(struct transfer *transfer)
 {
     const struct gossip_bucket_order *order = transfer->order;
@@ -122,10 +139,14 @@ static int make_body(struct transfer *transfer)
     }
     for (size_t i = order->bytes.size; node->bucket.lies && i < bytes.size; i++)
         bytes.data[i] ^= 1;
+    write_leaf_ids(order, &bytes);
+
     struct body *body = objects_body_new(&bytes, order->extents, order->extents_n);
     if (bucket_of(transfer)->options.borrows_data) {
+        struct replica_buffer head = {0};
+        replica_buffer_append(&head, body->bytes.data, order->bytes.size);
         replica_buffer_close(&body->bytes);
-        replica_buffer_append(&body->bytes, order->bytes.data, order->bytes.size);
+        body->bytes = head;
     }
     body->is_false = node->bucket.lies && body->size > order->bytes.size;
     node->bucket.has_lied = node->bucket.has_lied || body->is_false;

@@ -106,6 +106,9 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_SHARED_UPLOAD_OUTLIVES_PURGE] = "test_world_shared_upload/a_purge_restarts_the_upload",
     [REPLICA_MUTANT_REFRESH_BEFORE_SYNC] =
         "test_world_shared/a_refresh_shows_nothing_that_a_power_loss_can_take",
+    [REPLICA_MUTANT_LEAVES_TRUST_BUCKET] = "test_bucket_leaves/a_damaged_leaf_is_refused",
+    [REPLICA_MUTANT_LEAVES_TRUST_LEAF_IDS] = "test_bucket_leaves/forged_leaf_ids_are_refused",
+    [REPLICA_MUTANT_LEAVES_TRUST_CHUNK_IDS] = "test_bucket_leaves/forged_chunk_ids_are_refused",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_SIZE] = "test_bucket_register/an_object_must_exist_with_its_size",
     [REPLICA_MUTANT_BUCKET_REGISTER_ANY_AGE] = "test_bucket_register/an_id_expires_with_the_grace_period",
     [REPLICA_MUTANT_BUCKET_REUSE_NAMES] = "test_bucket_world/two_uploads_get_two_names",

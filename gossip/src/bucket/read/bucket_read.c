@@ -191,7 +191,7 @@ static int send_order(struct bucket_download *download, const struct gossip_volu
         order->extents_n = download->extents_n;
         (void)replica_buffer_append(&order->bytes, download->prefix.data, download->prefix.size);
     } else {
-        order->offset = part != NULL ? part->offset : 0;
+        order->offset = part != NULL ? part->offset : download->offset;
         order->size = part != NULL ? part->size : download->size;
     }
     if (url != NULL)

@@ -208,15 +208,25 @@ static bool is_from_seat(const struct gossip_bucket *bucket, const struct bucket
            REPLICA_MUTANT(BUCKET_VERIFY_ANY_WRITER);
 }
 
+/* The head ends where the first extent with bytes begins. */
+static uint64_t find_head_size(const struct bucket_register *request, const struct replica_extent *extents,
+                               size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        if (!extents[i].is_hole)
+            return extents[i].offset;
+    return request->index_size;
+}
+
 /* The index is that of the object, so it yields the sizes and the offsets. */
 static int read_new(const struct bucket_register *request, const struct replica_id *writer,
                     struct replica_object *ret_object, struct replica_extent **ret_extents, size_t *ret_n)
 {
-    const size_t index_size = request->index_size;
     struct replica_id expected;
-    const int rv = replica_extent_index_read(request->index, index_size, ret_extents, ret_n);
+    const int rv = replica_extent_index_read(request->index, request->index_size, ret_extents, ret_n);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_MALFORMED;
+    const uint64_t index_size = find_head_size(request, *ret_extents, *ret_n);
     *ret_object = (struct replica_object){request->ticket.object, index_size, index_size};
     for (size_t i = 0; i < *ret_n; i++)
         ret_object->size += replica_extent_size(&(*ret_extents)[i]);

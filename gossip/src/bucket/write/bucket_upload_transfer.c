@@ -7,6 +7,8 @@
 #include "bucket/write/bucket_upload_transfer.h"
 
 #include "bucket/bucket_data_key.h"
+#include "cluster/control/control.h"
+#include "replica/object_head.h"
 
 #include <stdlib.h>
 
@@ -33,6 +35,22 @@ static struct transfer *add(struct gossip_bucket *bucket, struct upload *upload,
     return transfer;
 }
 
+static enum replica_head_layout choose_layout(const struct gossip_bucket *bucket, const struct upload *upload)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, upload->volume);
+    struct gossip_seats seats;
+
+    /* Any seat may be asked to register the object, and one of 0.5 cannot decode a head with leaf ids. */
+    gossip_configuration_seats(&entry->configuration, &seats);
+    for (size_t i = 0; i < seats.n; i++)
+        if (control_feature_is_lacking(bucket->control, &seats.stores[i], GOSSIP_FEATURE_LEAF_IDS))
+            return REPLICA_HEAD_INDEX_ONLY;
+
+    if (gossip_bucket_encryption_is_on(&entry->bucket.encryption))
+        return REPLICA_HEAD_ALIGNED;
+    return REPLICA_HEAD_LEAF_IDS;
+}
+
 int bucket_upload_transfer_add_new(struct gossip_bucket *bucket, struct upload *upload)
 {
     struct transfer *transfer = add(bucket, upload, TRANSFER_FETCHING);
@@ -42,9 +60,13 @@ int bucket_upload_transfer_add_new(struct gossip_bucket *bucket, struct upload *
     transfer->extents = packer->extents;
     transfer->extents_n = packer->extents_n;
     transfer->bytes = packer->bytes;
-    transfer->object.size =
-        replica_extent_index_pack(transfer->extents, transfer->extents_n, &transfer->index);
-    transfer->object.index_size = transfer->index.size;
+
+    const struct replica_head_sizes sizes = replica_object_head_pack(
+        transfer->extents, transfer->extents_n, choose_layout(bucket, upload), &transfer->index);
+    transfer->object.size = sizes.object;
+    transfer->object.index_size = sizes.head;
+    transfer->leaf_ids_size = sizes.leaf_ids;
+
     packer->extents = NULL;
     packer->extents_n = packer->extents_capacity = 0;
     transfer->has_prefixes = packer->prefix_parts > 0;
@@ -219,6 +241,22 @@ static int ask_to_copy(struct gossip_bucket *bucket, struct transfer *transfer)
 
 /* PUTTING */
 
+/* The core has no file data, so it leaves the leaf ids to the shell. False: there is no memory. */
+static bool add_head(struct gossip_bucket_order *order, const struct transfer *transfer)
+{
+    const size_t size = transfer->object.index_size;
+
+    uint8_t *head = replica_buffer_reserve(&order->bytes, size);
+    if (head == NULL)
+        return false;
+
+    memset(head, 0, size);
+    memcpy(head, transfer->index.data, transfer->index.size);
+    order->bytes.size = size;
+    order->leaf_ids_size = transfer->leaf_ids_size;
+    return true;
+}
+
 static struct gossip_bucket_order *new_body_order(const struct gossip_bucket *bucket,
                                                   const struct transfer *transfer,
                                                   enum gossip_bucket_operation operation)
@@ -230,13 +268,12 @@ static struct gossip_bucket_order *new_body_order(const struct gossip_bucket *bu
                                   operation == GOSSIP_BUCKET_PUT ? key : NULL);
     if (order != NULL)
         order->extents = malloc(transfer->extents_n * sizeof *order->extents);
-    if (order == NULL || order->extents == NULL) {
+    if (order == NULL || order->extents == NULL || !add_head(order, transfer)) {
         gossip_bucket_order_destroy(&order);
         return NULL;
     }
     order->extents_n = transfer->extents_n;
     memcpy(order->extents, transfer->extents, transfer->extents_n * sizeof *order->extents);
-    replica_buffer_append(&order->bytes, transfer->index.data, transfer->index.size);
     return order;
 }
 

@@ -47,6 +47,7 @@ struct transfer {
     struct replica_extent *extents;
     size_t extents_n;
     struct replica_buffer index;
+    size_t leaf_ids_size; /* at the end of its head, which has object.index_size bytes */
     size_t checked; /* extents whose pieces have been looked for */
     size_t fetches; /* in flight */
     bool has_prefixes;

@@ -103,12 +103,40 @@ static bool read_without_hashing(struct node_bucket_body *body, const struct rep
     return replica_contents_reader_read(body->reader, data, size, offset, &n) == 0 && n == size;
 }
 
+static uint64_t *checksum_at_cursor(struct node_bucket_body *body)
+{
+    const size_t i = body->piece_at / REPLICA_CHUNK_SIZE;
+
+    assert(i < sizeof body->checksums / sizeof *body->checksums);
+    return &body->checksums[i];
+}
+
+void node_bucket_body_note_verified(struct node_bucket_body *body)
+{
+    const struct replica_extent *extent = &body->order->extents[body->extent];
+    const uint32_t chunk = replica_extent_piece(extent->content.length, extent->first + body->slot).index;
+
+    assert(body->piece.size > 0);
+
+    if (body->piece.size == REPLICA_CHUNK_SIZE)
+        *checksum_at_cursor(body) = replica_chunk_checksum(chunk, body->piece.data, body->piece.size);
+}
+
+/* 0: the whole chunk at the cursor has not been hashed lately. */
+static uint64_t recall_checksum(struct node_bucket_body *body, const struct replica_content_id *content,
+                                uint32_t chunk)
+{
+    const uint64_t noted = *checksum_at_cursor(body);
+
+    return noted != 0 ? noted : replica_stream_checksum(body->contents, content, chunk);
+}
+
 /* A chunk that was hashed a moment ago is verified by its checksum, which is ten times as fast. */
 static bool read_quickly(struct node_bucket_body *body, const struct replica_content_id *content,
                          uint32_t chunk, size_t size, bool verifies)
 {
     const uint64_t checksum =
-        verifies && size == REPLICA_CHUNK_SIZE ? replica_stream_checksum(body->contents, content, chunk) : 0;
+        verifies && size == REPLICA_CHUNK_SIZE ? recall_checksum(body, content, chunk) : 0;
     if (replica_span_is(content) || (verifies && checksum == 0) ||
         !read_without_hashing(body, content, chunk * REPLICA_CHUNK_SIZE, body->piece.data, size))
         return false;

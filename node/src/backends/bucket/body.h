@@ -5,6 +5,7 @@
 
 #include "gossip/bucket.h"
 #include "gossip/step.h"
+#include "replica/merkle.h"
 
 struct node_bucket_body {
     struct replica_contents *contents;
@@ -20,6 +21,8 @@ struct node_bucket_body {
     uint32_t slot;
     uint64_t piece_at;
     struct replica_buffer piece; /* the bytes at the cursor, or none */
+    /* The checksums of whole chunks that are known to be right, by the MiB in which they begin; 0: none. */
+    uint64_t checksums[(REPLICA_OBJECT_INDEX_MAX + REPLICA_OBJECT_DATA_MAX) / REPLICA_CHUNK_SIZE + 1];
 };
 
 /* Both arguments are borrowed for the body's life. Does no I/O. */
@@ -35,6 +38,8 @@ void node_bucket_body_close(struct node_bucket_body *body);
  * Errors: ABSENT, CORRUPT (found only if `verifies`, or by chance), IO, NOMEM. */
 int node_bucket_body_read(struct node_bucket_body *body, uint64_t at, bool verifies,
                           const uint8_t **ret_bytes, size_t *ret_n);
+/* The caller has verified the chunk that it has just read, so later reads need not hash it again. */
+void node_bucket_body_note_verified(struct node_bucket_body *body);
 /* Reads up to n bytes of a whole chunk without verifying or copying them, and returns their number. 0: use
  * node_bucket_body_read for this position. */
 size_t node_bucket_body_read_into(struct node_bucket_body *body, uint64_t at, void *data, size_t n);

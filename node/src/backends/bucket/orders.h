@@ -4,6 +4,7 @@
  *   task.c      what the steps of all orders have in common
  *   simple.c    orders without file data
  *   upload.c    DIGEST and PUT, whose body (body.h) is read from the store of contents, and hashed by hasher.c
+ *   leaf_ids.c  the leaf ids in the head of that body
  *   download.c  FETCH, whose pieces are written to the store
  *   receive.c   the request of a GET or FETCH
  *   origin.c    that request, if it goes to the origin of a volume

@@ -1,6 +1,6 @@
 /* DIGEST and PUT.
  *
- *   hold the pieces ──▸ hash the body, unless the order has its digest ──▸ send it ──▸ release the pieces
+ *   hold the pieces ──▸ add the leaf ids ──▸ hash the body, unless the order has its digest ──▸ send it
  *
  * Hashing verifies each piece against its content id. Sending reads the pieces again without hashing them: the request
  * carries the digest, so the server refuses a body that was damaged on the disk or in transit since then.
@@ -17,6 +17,7 @@
 #include "backends/bucket/body.h"
 #include "backends/bucket/encryptor.h"
 #include "backends/bucket/hasher.h"
+#include "backends/bucket/leaf_ids.h"
 #include "backends/bucket/task.h"
 #include "platform/s3/crc32c.h"
 
@@ -37,6 +38,7 @@ struct bucket_upload {
     struct node_bucket_body body;
     struct node_bucket_encryptor *encryptor; /* NULL if the object is not encrypted */
     uint64_t size;                           /* of the object */
+    struct node_bucket_leaf_ids leaf_ids;
     bool is_sending;
     enum { CRCS_UNUSED, CRCS_USED, CRCS_REFUSED } kept_crcs; /* those that the store has for its chunks */
     struct node_bucket_hashing hashing;
@@ -346,6 +348,15 @@ static int begin_encrypting(struct node_bucket_task *task)
                                      &upload->encryptor);
 }
 
+static void add_leaf_ids(struct node_job *job)
+{
+    struct node_bucket_task *task = (struct node_bucket_task *)job;
+    struct bucket_upload *upload = task->state;
+
+    upload->code = node_bucket_leaf_ids_fill(&upload->leaf_ids, &upload->body, task->order);
+    upload->body_at = upload->leaf_ids.offset;
+}
+
 static void hold_pieces(struct node_job *job)
 {
     struct node_bucket_task *task = (struct node_bucket_task *)job;
@@ -354,17 +365,34 @@ static void hold_pieces(struct node_job *job)
     upload->code = node_bucket_body_hold(&upload->body);
     if (upload->code == 0 && node_bucket_keys_covers(task->order, task->order->key))
         upload->code = begin_encrypting(task);
+    if (upload->code == 0)
+        add_leaf_ids(job);
+}
+
+static void pieces_held(struct node_bucket_task *task);
+
+static void continue_leaf_ids(struct node_bucket_task *task)
+{
+    if (atomic_load(&task->is_cancelled))
+        end_upload(task);
+    else
+        node_bucket_task_run(task, task->orders->host.movers, add_leaf_ids, pieces_held);
 }
 
 static void pieces_held(struct node_bucket_task *task)
 {
-    const struct bucket_upload *upload = task->state;
+    struct bucket_upload *upload = task->state;
     const struct gossip_bucket_order *order = task->order;
 
-    if (upload->code != 0) {
-        end_upload(task);
+    if (upload->code == REPLICA_E_AGAIN) {
+        continue_leaf_ids(task);
         return;
     }
+    if (upload->code != 0) {
+        fetch_base_or_end(task, continue_leaf_ids);
+        return;
+    }
+    upload->fetched_end = 0;
 
     if (order->operation == GOSSIP_BUCKET_PUT)
         node_bucket_checksums_prepare(task, upload->size);

@@ -17,6 +17,7 @@
 
 #include "replica/array.h"
 #include "replica/error.h"
+#include "replica/leaf_memo.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -289,7 +290,7 @@ void draft_hashes_compute(struct replica_draft *draft, uint32_t index, uint8_t *
         if (replica_is_zero(buffer, REPLICA_CHUNK_SIZE))
             replica_merkle_zero_chunk(REPLICA_CHUNK_SIZE, &result.id);
         else
-            replica_merkle_chunk(buffer, REPLICA_CHUNK_SIZE, &result.id);
+            replica_leaf_memo_hash(draft->files->leaf_memo, buffer, REPLICA_CHUNK_SIZE, &result.id, NULL);
         replica_sketch_find_anchors(buffer, REPLICA_CHUNK_SIZE, &anchors);
     }
     end_hashing(&draft->hashes, index, ticket, &result, &anchors);
@@ -389,6 +390,7 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
     }
 
     rest.known = known;
+    rest.leaf_memo = draft->files->leaf_memo;
     rest.observe = note_sums;
     rest.observer = &completion;
     rest.sketcher_lock = &draft->hashes.lock;

@@ -1,6 +1,8 @@
 /* Assembles a store from its directories, the chunk store and the drafts. */
 #include "data/draft/draft.h"
 
+#include "replica/leaf_memo.h"
+
 #include <stdlib.h>
 
 static void destroy(struct replica_contents *contents)
@@ -9,6 +11,7 @@ static void destroy(struct replica_contents *contents)
     const int fds[] = {files->draft, files->quarantine, files->data, files->temporary};
     draft_close_all(files);
     stream_close_all(files);
+    replica_leaf_memo_destroy(&files->leaf_memo);
     free(files->derived);
     store_close(&files->store);
     for (size_t i = 0; i < sizeof fds / sizeof fds[0]; i++)
@@ -69,6 +72,8 @@ int replica_draft_store_open(struct replica_disk *disk, const struct replica_con
         rv = allocate_table(&files->drafts);
     if (rv == 0)
         rv = stream_init(files);
+    if (rv == 0)
+        rv = replica_leaf_memo_new(&files->leaf_memo);
     if (rv == 0)
         rv = open_directories(files);
     if (rv == 0)

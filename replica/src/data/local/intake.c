@@ -146,6 +146,7 @@ int intake_hash(struct replica_intake *intake, const struct replica_file_reading
     if (known == NULL)
         return REPLICA_E_NOMEM;
     reading.known = memcpy(known, intake->copied, bitmap_size(n));
+    reading.leaf_memo = intake->files->leaf_memo;
     reading.observe = note_copied;
     reading.observer = &hashing;
     reading.sketcher = &intake->sketcher;

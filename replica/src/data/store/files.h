@@ -30,6 +30,7 @@ struct files {
     struct replica_derived *derived; /* sorted by draft, and guarded by drafts_lock */
     size_t derived_n, derived_capacity;
     struct streams *streams;
+    struct replica_leaf_memo *leaf_memo;
     struct draft_backlog *backlog; /* NULL: drafts are hashed only when they are committed */
 };
 

@@ -4,6 +4,7 @@
 
 #include "replica/contents_files_write.h"
 #include "replica/error.h"
+#include "replica/leaf_memo.h"
 
 #include <assert.h>
 #include <pthread.h>
@@ -105,6 +106,8 @@ static int hash_chunk(const struct part *part)
     assert(part->index < run->chunks);
     if (id != NULL && part->zero)
         replica_merkle_zero_chunk(n, id);
+    else if (id != NULL && reading->leaf_memo != NULL && reading->length > REPLICA_OBJECT_HEAD_SMALL_MAX)
+        replica_leaf_memo_hash(reading->leaf_memo, part->chunk, n, id, NULL);
     else if (id != NULL)
         replica_merkle_chunk(part->chunk, n, id);
     atomic_fetch_add(&run->checksum, checksum);

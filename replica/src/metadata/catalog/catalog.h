@@ -18,6 +18,18 @@
 void extent_code(struct replica_codec *c, struct replica_extent *extent);
 /* The optional last field of both. */
 void extent_code_prefix(struct replica_codec *c, struct replica_prefix *prefix);
+/* As replica_extent_index_pack, for an object whose extents begin at head_size (replica/object_head.h). */
+uint64_t extent_index_pack_with_head(struct replica_extent *extents, size_t n, uint64_t head_size,
+                                     struct replica_buffer *out);
+
+struct extent_index {
+    struct replica_extent *extents;
+    size_t n;
+    uint64_t size, head_size; /* They are equal unless the object has leaf ids. */
+};
+/* As replica_extent_index_read. The caller frees ret_index->extents. */
+int extent_index_read(const uint8_t *data, size_t size, struct extent_index *ret_index);
+
 /* The value of an object's entry. The id is in its name. */
 void catalog_code_object(struct replica_codec *c, struct replica_object *object);
 

@@ -12,6 +12,7 @@
 #define MAGIC            "remora object"
 #define VERSION          1
 #define VERSION_PREFIXES 2 /* Only an index that needs it has this version. */
+#define VERSION_LEAF_IDS 3 /* It has one more item, the size of the head, and may have prefixes. */
 #define PART_SIZE        (REPLICA_ID_SIZE + 8)
 #define INDEX_ITEMS      3
 
@@ -164,6 +165,11 @@ static uint64_t choose_version(const struct replica_extent *extents, size_t n)
     return VERSION;
 }
 
+static size_t count_items(uint64_t version)
+{
+    return version == VERSION_LEAF_IDS ? INDEX_ITEMS + 1 : INDEX_ITEMS;
+}
+
 static void code_index_item(struct replica_codec *c, struct replica_extent *extent)
 {
     replica_codec_begin(c);
@@ -172,50 +178,100 @@ static void code_index_item(struct replica_codec *c, struct replica_extent *exte
     replica_codec_end_exact(c);
 }
 
-uint64_t replica_extent_index_pack(struct replica_extent *extents, size_t n, struct replica_buffer *out)
+static void pack_index(struct replica_extent *extents, size_t n, uint64_t version, struct replica_buffer *out)
 {
     assert(out->size == 0);
     assert(n <= REPLICA_OBJECT_EXTENTS_MAX);
-    replica_pack_array(out, INDEX_ITEMS);
+
+    replica_pack_array(out, count_items(version));
     replica_pack_cstr(out, MAGIC);
-    replica_pack_uint(out, choose_version(extents, n));
+    replica_pack_uint(out, version);
     replica_pack_array(out, n);
     for (size_t i = 0; i < n; i++)
         REPLICA_ENCODE(out, code_index_item, &extents[i]);
+}
+
+uint64_t replica_extent_index_pack(struct replica_extent *extents, size_t n, struct replica_buffer *out)
+{
+    pack_index(extents, n, choose_version(extents, n), out);
     return set_offsets(extents, n, out->size);
 }
 
-int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_extent **ret_extents,
-                              size_t *ret_n)
+uint64_t extent_index_pack_with_head(struct replica_extent *extents, size_t n, uint64_t head_size,
+                                     struct replica_buffer *out)
+{
+    assert(head_size <= REPLICA_OBJECT_INDEX_MAX);
+
+    pack_index(extents, n, VERSION_LEAF_IDS, out);
+    replica_pack_uint(out, head_size);
+    return set_offsets(extents, n, head_size);
+}
+
+/* Reads what follows the number of extents. False: it is malformed. */
+static bool read_extents(struct replica_pack_reader *reader, uint64_t version, struct extent_index *index)
+{
+    for (size_t i = 0; i < index->n; i++)
+        if (REPLICA_READ(reader, code_index_item, &index->extents[i]) != 0 ||
+            !replica_extent_is_sound(&index->extents[i]))
+            return false;
+
+    if (version == VERSION_LEAF_IDS) {
+        if (replica_pack_read_uint(reader, REPLICA_OBJECT_INDEX_MAX, &index->head_size) != 0 ||
+            index->head_size <= reader->offset)
+            return false;
+    } else {
+        if (version != choose_version(index->extents, index->n))
+            return false;
+        index->head_size = reader->offset;
+    }
+
+    index->size = reader->offset;
+    const uint64_t object_size = set_offsets(index->extents, index->n, index->head_size);
+    return object_size - index->head_size <= REPLICA_OBJECT_DATA_MAX;
+}
+
+int extent_index_read(const uint8_t *data, size_t size, struct extent_index *ret_index)
 {
     struct replica_pack_reader reader;
-    struct replica_extent *extents;
+    struct extent_index index = {0};
     const char *magic;
-    size_t items, magic_n, n, read = 0;
+    size_t items, magic_n;
     uint64_t version;
+
     replica_pack_reader_init(&reader, data, replica_min(size, REPLICA_OBJECT_INDEX_MAX));
     replica_pack_read_array(&reader, SIZE_MAX, &items);
     replica_pack_read_str(&reader, sizeof MAGIC, &magic, &magic_n);
     replica_pack_read_uint(&reader, UINT64_MAX, &version);
     if (reader.failed || replica_bytes_compare(magic, magic_n, MAGIC, sizeof MAGIC - 1) != 0)
         return REPLICA_E_MALFORMED;
-    if (version != VERSION && version != VERSION_PREFIXES)
+    if (version < VERSION || version > VERSION_LEAF_IDS)
         return REPLICA_E_VERSION;
-    if (items != INDEX_ITEMS || replica_pack_read_array(&reader, REPLICA_OBJECT_EXTENTS_MAX, &n) != 0 ||
-        n == 0)
+    if (items != count_items(version) ||
+        replica_pack_read_array(&reader, REPLICA_OBJECT_EXTENTS_MAX, &index.n) != 0 || index.n == 0)
         return REPLICA_E_MALFORMED;
-    extents = calloc(n, sizeof *extents);
-    if (extents == NULL)
+
+    index.extents = calloc(index.n, sizeof *index.extents);
+    if (index.extents == NULL)
         return REPLICA_E_NOMEM;
-    while (read < n && REPLICA_READ(&reader, code_index_item, &extents[read]) == 0 &&
-           replica_extent_is_sound(&extents[read]))
-        read++;
-    if (read < n || version != choose_version(extents, n) ||
-        set_offsets(extents, n, reader.offset) - reader.offset > REPLICA_OBJECT_DATA_MAX) {
-        free(extents);
+    if (!read_extents(&reader, version, &index)) {
+        free(index.extents);
         return REPLICA_E_MALFORMED;
     }
-    *ret_extents = extents;
-    *ret_n = n;
+
+    *ret_index = index;
+    return 0;
+}
+
+int replica_extent_index_read(const uint8_t *data, size_t size, struct replica_extent **ret_extents,
+                              size_t *ret_n)
+{
+    struct extent_index index;
+
+    const int rv = extent_index_read(data, size, &index);
+    if (rv != 0)
+        return rv;
+
+    *ret_extents = index.extents;
+    *ret_n = index.n;
     return 0;
 }

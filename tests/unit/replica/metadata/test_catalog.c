@@ -87,7 +87,7 @@ static void test_an_index_is_read_whole_or_not_at_all(void **state)
     free(read);
     for (size_t cut = 0; cut < index.size; cut++)
         assert_int_equal(replica_extent_index_read(index.data, cut, &read, &n), REPLICA_E_MALFORMED);
-    index.data[2 + strlen("remora object")] = 3;
+    index.data[2 + strlen("remora object")] = 4;
     assert_int_equal(replica_extent_index_read(index.data, index.size, &read, &n), REPLICA_E_VERSION);
     replica_buffer_close(&index);
 }

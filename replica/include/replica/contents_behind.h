@@ -12,6 +12,7 @@ struct replica_behind_options {
     /* While the disk is behind, this is called before each writeback, and may wait for a sync. It may be NULL. */
     void (*yield)(void *context, uint64_t most_us);
     void *context;
+    bool is_in_memory;         /* The file system is a tmpfs, so chunks are neither paced nor buffered. */
     bool defers;               /* replica/contents_deferred.h */
     uint64_t prompt_bytes_max; /* Each sync takes this much written data without a deferral. */
 };

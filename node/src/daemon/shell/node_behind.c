@@ -1,6 +1,7 @@
 /* The threads that wait for the disk in place of the receiving threads (replica/contents_behind.h). */
 #include "daemon/shell/node_internal.h"
 
+#include "platform/process/disk_space.h"
 #include "platform/process/thread.h"
 #include "replica/contents_behind.h"
 
@@ -69,10 +70,14 @@ static void *write_behind(void *context)
 
 int node_behind_start(struct node *node)
 {
+    struct disk_space disk;
+    (void)disk_space_of_path(node_get_config(node)->data, &disk);
+
     const struct replica_behind_options options = {.limit = node->budget.buffer_bytes,
                                                    .window = FIRST_WINDOW,
                                                    .now_us = read_clock_us,
                                                    .yield = yield_to_sync,
+                                                   .is_in_memory = disk.is_memory,
                                                    .defers = true,
                                                    .prompt_bytes_max = PROMPT_BYTES,
                                                    .context = node};

@@ -149,6 +149,20 @@ static void arrivals_avoid_a_file_system_that_has_stalled(void **state)
     assert_int_equal(buffered_chunks(), 0);
 }
 
+static void a_store_in_memory_buffers_nothing_however_long_a_write_takes(void **state)
+{
+    (void)state;
+    replica_contents_behind_start(contents, &(struct replica_behind_options){
+                                                .limit = SIZE, .now_us = read_clock, .is_in_memory = true});
+    tick_us = 200000;
+
+    for (uint32_t i = 0; i < CHUNKS; i++) {
+        write_chunks(i, i + 1);
+        assert_int_equal(buffered_chunks(), 0);
+    }
+    assert_int_equal(replica_contents_state(contents, &id), REPLICA_CONTENTS_FILLED);
+}
+
 static void only_consumed_chunks_without_a_hold_are_dropped(void **state)
 {
     struct replica_contents_hold *hold;
@@ -549,6 +563,7 @@ int main(void)
         TEST(buffered_chunks_are_readable_but_not_stored),
         TEST(a_disk_that_keeps_up_gets_chunks_without_a_copy),
         TEST(arrivals_avoid_a_file_system_that_has_stalled),
+        TEST(a_store_in_memory_buffers_nothing_however_long_a_write_takes),
         TEST(only_consumed_chunks_without_a_hold_are_dropped),
         TEST(eviction_frees_the_space_of_buffered_chunks),
         TEST(erased_and_damaged_contents_leave_the_buffer),

@@ -28,6 +28,7 @@ struct call {
     struct s3_digest digest;
     struct http_data data;
     const char **keys;
+    uint64_t piece_size, written, writes_n; /* of a sink that awaits whole pieces */
 };
 
 static struct {
@@ -111,6 +112,36 @@ static enum s3_operation operation_named(const char *name)
     abort();
 }
 
+static int write_to_piece(void *context, uint64_t at, const void *bytes, size_t n)
+{
+    struct call *call = context;
+
+    call->written = at + n;
+    call->writes_n++;
+    return http_data_write(&call->data, at, bytes, n);
+}
+
+static uint64_t count_awaited(void *context)
+{
+    const struct call *call = context;
+
+    return call->piece_size - call->written % call->piece_size;
+}
+
+/* With "piece_size", the data passes through a sink like that of a node, which awaits whole pieces. */
+static struct http_data choose_data(struct call *call, const json_t *spec)
+{
+    call->piece_size = number_of(spec, "piece_size");
+    if (call->piece_size == 0)
+        return call->data;
+
+    return (struct http_data){.kind = HTTP_DATA_STREAM,
+                              .size = call->data.size,
+                              .write = write_to_piece,
+                              .count_awaited = count_awaited,
+                              .context = call};
+}
+
 static void submit_s3(struct call *call, const json_t *spec)
 {
     const json_t *keys = json_object_get(spec, "keys");
@@ -121,7 +152,7 @@ static void submit_s3(struct call *call, const json_t *spec)
                                    .bucket = bucket_named(text_of(spec, "bucket")),
                                    .key = text_of(spec, "key"),
                                    .url = text_of(spec, "url"),
-                                   .data = call->data,
+                                   .data = choose_data(call, spec),
                                    .is_ranged = json_object_get(spec, "offset") != NULL,
                                    .offset = number_of(spec, "offset"),
                                    .if_match = text_of(spec, "if_match"),
@@ -208,6 +239,8 @@ static json_t *close_call(struct call *call)
                                     : json_pack("{ss ss si ss}", "cause", FAILURES[http->failure], "message",
                                                 http->message, "status", (int)http->response.status, "body",
                                                 http_format_text(&http->response.body));
+    if (call->piece_size != 0)
+        json_object_set_new(result, "writes", json_integer((json_int_t)call->writes_n));
     http_response_close(&call->http.response);
     s3_client_close_request(&call->s3);
     free(call->keys);

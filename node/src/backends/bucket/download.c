@@ -286,6 +286,18 @@ static int receive_bytes(void *context, uint64_t from, const void *data, size_t 
     return download->code == 0 ? 0 : EIO;
 }
 
+/* A piece is verified as a whole, so nobody can use a part of it. */
+static uint64_t count_awaited(void *context)
+{
+    struct download *download = ((struct node_bucket_task *)context)->state;
+
+    if (!find_next_slot(download))
+        return 0;
+
+    const struct replica_extent slot = slot_at(download, download->next);
+    return replica_extent_size(&slot) - download->piece.size;
+}
+
 /* The holes of a larger content are present as soon as their PAGE is. A content of one chunk has no PAGE. */
 static bool is_lone_hole(const struct replica_extent *extent)
 {
@@ -333,7 +345,8 @@ static void range_received(struct node_bucket_task *task);
 
 static void request_range(struct node_bucket_task *task)
 {
-    static const struct node_bucket_receiver RECEIVER = {remaining_range, receive_bytes, range_received};
+    static const struct node_bucket_receiver RECEIVER = {remaining_range, receive_bytes, range_received,
+                                                         count_awaited};
     (task->order->origin != NULL ? node_bucket_origin_receive : node_bucket_receive)(task, &RECEIVER);
 }
 

@@ -125,6 +125,7 @@ static void begin_read(struct node_bucket_task *task)
     } else {
         read->begin = choose_range;
         read->write = task->receiver->sink;
+        read->count_awaited = task->receiver->count_awaited;
         origin_read_start(read);
     }
 

@@ -2,12 +2,25 @@
 #include "backends/bucket/task.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 
 static int pass_on(void *context, uint64_t at, const void *bytes, size_t n)
 {
     struct node_bucket_task *task = context;
     return task->decryptor != NULL ? node_bucket_decryptor_add(task->decryptor, bytes, n)
                                    : task->receiver->sink(task, task->request.offset + at, bytes, n);
+}
+
+static uint64_t count_awaited(void *context)
+{
+    struct node_bucket_task *task = context;
+
+    if (task->receiver->count_awaited == NULL)
+        return 0;
+
+    /* The decryptor may already have up to a segment of these bytes. */
+    const uint64_t awaited = task->receiver->count_awaited(task);
+    return task->decryptor != NULL ? replica_excess(awaited, NODE_BUCKET_SEGMENT_SIZE) : awaited;
 }
 
 static void choose_range(struct s3_request *request)
@@ -50,7 +63,8 @@ void node_bucket_receive(struct node_bucket_task *task, const struct node_bucket
         receiver->end(task);
         return;
     }
-    request->data = (struct http_data){.kind = HTTP_DATA_STREAM, .write = pass_on, .context = task};
+    request->data = (struct http_data){
+        .kind = HTTP_DATA_STREAM, .write = pass_on, .count_awaited = count_awaited, .context = task};
     request->before_attempt = choose_range;
     choose_range(request);
     node_bucket_task_send(task, response_ended);

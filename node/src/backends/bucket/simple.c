@@ -75,7 +75,7 @@ static void got_body(struct node_bucket_task *task)
 
 void node_bucket_simple_get(struct node_bucket_task *task)
 {
-    static const struct node_bucket_receiver RECEIVER = {begin_body, append_body, got_body};
+    static const struct node_bucket_receiver RECEIVER = {begin_body, append_body, got_body, NULL};
 
     if (task->order->origin != NULL)
         node_bucket_origin_receive(task, &RECEIVER);

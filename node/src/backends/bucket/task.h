@@ -60,6 +60,7 @@ struct node_bucket_receiver {
     struct node_bucket_range (*begin)(struct node_bucket_task *task); /* before each attempt */
     node_bucket_sink_fn *sink; /* off the loop; its context is the task */
     node_bucket_step_fn *end;
+    uint64_t (*count_awaited)(void *task); /* of the sink, as in struct http_data; may be NULL */
 };
 
 struct node_bucket_task {

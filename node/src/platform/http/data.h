@@ -18,6 +18,9 @@ struct http_data {
     /* STREAM: called like the functions below, with consecutive positions from 0 on in each attempt. */
     int (*read)(void *context, uint64_t at, void *ret_bytes, size_t n);
     int (*write)(void *context, uint64_t at, const void *bytes, size_t n);
+    /* STREAM, optional: `write` only collects until at least this many more bytes have come, so they may wait
+     * in the socket. It is called on the same thread as `write`. */
+    uint64_t (*count_awaited)(void *context);
     void *context;
 };
 

@@ -58,6 +58,17 @@ static void return_ended(struct http_lane *lane, uint64_t now_ms)
         }
 }
 
+static void wait_for_bytes(struct http_lane *lane)
+{
+    const uint64_t now_ms = node_now_ms();
+
+    REPLICA_LIST_EACH (struct http_request, request, &lane->running, internal.in_lane)
+        http_transfer_gather(request, now_ms);
+    http_sockets_set_marks(&lane->sockets);
+
+    http_libcurl.multi_poll(lane->multi, NULL, 0, lane->running.n > 0 ? BUSY_POLL_MS : IDLE_POLL_MS, NULL);
+}
+
 static void *run_lane(void *context)
 {
     struct http_lane *lane = context;
@@ -67,8 +78,7 @@ static void *run_lane(void *context)
         http_sockets_end_broken(&lane->sockets, now_ms);
         http_libcurl.multi_perform(lane->multi, &running_n);
         return_ended(lane, now_ms);
-        http_libcurl.multi_poll(lane->multi, NULL, 0, lane->running.n > 0 ? BUSY_POLL_MS : IDLE_POLL_MS,
-                                NULL);
+        wait_for_bytes(lane);
     }
     assert(lane->running.n == 0);
     /* Closing TLS connections writes to them, and this thread has SIGPIPE blocked. */

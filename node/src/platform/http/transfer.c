@@ -4,6 +4,7 @@
 #include "platform/http/dial.h"
 #include "platform/http/format.h"
 #include "platform/http/url.h"
+#include "replica/number.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -21,6 +22,9 @@
 #define UNSENT_MAX       (128 * 1024)
 #define SLOW_STALL_MS    30000
 #define FIRST_CONNECT_MS 10000
+#define GATHER_MS        200 /* A slower connection is read anyway, so that it does not seem stalled. */
+/* What the TLS library may have taken from the socket without passing it on: four records, if it reads ahead. */
+#define TLS_HELD_MAX (68 * 1024)
 
 struct http_transfer {
     struct http_request *request;
@@ -301,6 +305,34 @@ bool http_transfer_start(struct http_request *request, const struct http_options
     if (request->failure != HTTP_OK)
         free_transfer(transfer);
     return request->failure == HTTP_OK;
+}
+
+/* Waiting */
+
+/* A download on a shared link arrives in single packets, and a wake-up for each costs more than its copy. */
+void http_transfer_gather(struct http_request *request, uint64_t now_ms)
+{
+    const struct http_transfer *transfer = request->internal.transfer;
+    const struct http_data *sink = &request->sink;
+    long port = 0;
+
+    /* Only the body of a range has a known end, which the mark must not pass. */
+    if (sink->count_awaited == NULL || transfer->range_size == 0)
+        return;
+
+    /* libcurl does not see the bytes below a mark, so they would not count as progress. */
+    if (now_ms >= transfer->progress_ms + GATHER_MS)
+        return;
+
+    const uint64_t left = replica_excess(transfer->range_size, request->response.size);
+    uint64_t awaited = replica_min(sink->count_awaited(sink->context), left);
+    if (transfer->url.tls)
+        awaited = replica_excess(awaited, TLS_HELD_MAX);
+
+    /* libcurl tells a transfer's socket only after its end, but the socket's port at any time. */
+    http_libcurl.easy_getinfo(transfer->easy, CURLINFO_LOCAL_PORT, &port);
+    if (awaited > 0 && port > 0)
+        http_sockets_await(transfer->sockets, (uint16_t)port, (int)replica_min(awaited, BUFFER_SIZE));
 }
 
 /* Ending */

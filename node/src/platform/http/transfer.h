@@ -14,5 +14,7 @@ bool http_transfer_start(struct http_request *request, const struct http_options
 void http_transfer_set_result(CURL *easy, CURLcode result);
 /* Ends the attempt and returns true if it has finished, timed out or been cancelled. */
 bool http_transfer_end_if_due(struct http_request *request, CURLM *multi, uint64_t now_ms);
+/* Before each wait of the lane. It lets the bytes that the sink cannot use yet gather in the socket. */
+void http_transfer_gather(struct http_request *request, uint64_t now_ms);
 
 #endif

@@ -234,18 +234,20 @@ static void get_object(struct origin_read *read)
     struct origin_bucket *bucket = bucket_of(read);
     struct origin_bucket_read *state = read->state;
 
-    state->request =
-        (struct s3_request){.operation = S3_GET,
-                            .bucket = &bucket->bucket,
-                            .key = state->key,
-                            .data = {.kind = HTTP_DATA_STREAM, .write = receive_object, .context = read},
-                            .is_ranged = true,
-                            .if_match = state->if_match,
-                            .throttles = read->throttles,
-                            .outlasts_throttling = bucket->base.options.is_command,
-                            .before_attempt = choose_range,
-                            .done = object_received,
-                            .context = read};
+    state->request = (struct s3_request){.operation = S3_GET,
+                                         .bucket = &bucket->bucket,
+                                         .key = state->key,
+                                         .data = {.kind = HTTP_DATA_STREAM,
+                                                  .write = receive_object,
+                                                  .count_awaited = origin_read_count_awaited,
+                                                  .context = read},
+                                         .is_ranged = true,
+                                         .if_match = state->if_match,
+                                         .throttles = read->throttles,
+                                         .outlasts_throttling = bucket->base.options.is_command,
+                                         .before_attempt = choose_range,
+                                         .done = object_received,
+                                         .context = read};
     if (state->version_id[0] != '\0')
         state->request.version_id = state->version_id;
 

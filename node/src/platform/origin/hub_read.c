@@ -434,8 +434,11 @@ static bool prepare_attempt(struct http_request *http)
 
     const struct origin_range range = origin_read_begin_attempt(read);
     http->range_offset = range.offset;
-    http->sink = (struct http_data){
-        .kind = HTTP_DATA_STREAM, .size = range.size, .write = receive_body, .context = read};
+    http->sink = (struct http_data){.kind = HTTP_DATA_STREAM,
+                                    .size = range.size,
+                                    .write = receive_body,
+                                    .count_awaited = origin_read_count_awaited,
+                                    .context = read};
     state->is_holding = false;
     replica_buffer_clear(&state->held);
     return !state->url.failed;

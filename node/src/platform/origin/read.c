@@ -151,6 +151,13 @@ int origin_read_write(struct origin_read *read, uint64_t offset, const void *byt
     return read->write(read->context, offset, bytes, n);
 }
 
+uint64_t origin_read_count_awaited(void *context)
+{
+    const struct origin_read *read = context;
+
+    return read->count_awaited != NULL ? read->count_awaited(read->context) : 0;
+}
+
 uint64_t origin_read_stated_size(const struct http_response *response)
 {
     struct http_range range;

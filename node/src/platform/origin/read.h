@@ -32,6 +32,7 @@ struct origin_read {
     struct origin_range (*begin)(void *context);
     /* Gets consecutive bytes of that range, off the loop. Returns 0 or an errno. */
     int (*write)(void *context, uint64_t offset, const void *bytes, size_t n);
+    uint64_t (*count_awaited)(void *context); /* Optional; as in struct http_data. */
     /* On the loop, exactly once, and never from within a function of this header. It may free the read. */
     void (*done)(struct origin_read *read);
     /* Optional. On the loop, repeatedly, while a working origin holds the object back to restore it. */
@@ -70,6 +71,8 @@ void origin_read_cancel(struct origin_read *read);
 struct origin_range origin_read_begin_attempt(struct origin_read *read);
 /* Passes bytes on if the verdict is LISTED. Returns 0 or an errno. Any thread. */
 int origin_read_write(struct origin_read *read, uint64_t offset, const void *bytes, size_t n);
+/* The count_awaited of a struct http_data whose context is a read. */
+uint64_t origin_read_count_awaited(void *context);
 /* The size of the whole object, as a successful response states it; UINT64_MAX: it does not. Any thread. */
 uint64_t origin_read_stated_size(const struct http_response *response);
 /* Sets the error, and puts the object's URL before the text. Any thread. */

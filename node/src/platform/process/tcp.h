@@ -13,6 +13,10 @@
 
 void node_tcp_keep_alive(int fd);
 
+/* poll then reports the socket only once it has n bytes to read (SO_RCVLOWAT), or fewer while its buffer is
+ * small. */
+void node_tcp_set_low_water(int fd, int n);
+
 /* Whether the other machine has acknowledged nothing for that long, although several packets have asked it
  * to. Unlike with TCP_USER_TIMEOUT, a slow link or a receiver that does not read is no reason. */
 bool node_tcp_is_broken(int fd, uint32_t silence_ms);

@@ -277,6 +277,7 @@ install_packages libcmocka-dev mold
     command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
     [ "$parts" = lint ] || sh tests/cloud_servers.sh
     [ $gate = no ] || sh tests/s3_clients.sh
+    [ $gate = no ] || sh tests/pjdfstest.sh
 )
 export REMORA_SEED="${REMORA_SEED:-$seed}"
 rm -rf build/*/seeds build/*/profiles
@@ -307,7 +308,7 @@ for part in $parts; do
     fi
 done
 python3 tests/skipped.py $log
-[ $gate = no ] || ! grep -E 'minio is not installed|cloud_servers.sh|s3_clients.sh|needs (libfuse3|root|the previous|the release 0.5)' $log || failed="$failed prerequisites"
+[ $gate = no ] || ! grep -E 'minio is not installed|cloud_servers.sh|s3_clients.sh|pjdfstest.sh|needs (libfuse3|root|the previous|the release 0.5)' $log || failed="$failed prerequisites"
 [ "$parts" != quick ] || echo "=== skipped: most integration tests, the larger simulations, the linters and the sanitizers; sh .ci/run adds them"
 [ -z "$failed" ] || {
     echo "=== failed:$failed" >&2

@@ -44,9 +44,13 @@ def warm(directory: str, size: int) -> contextlib.closing[WarmMemory]:
     return contextlib.closing(WarmMemory(2 * size, directory, FREE_AHEAD))
 
 
-def stored_size(server: Any, prefix: str) -> int:
+def remove_objects(server: Any, prefix: str) -> int:
+    """Returns their size. The next system can then reuse their memory, which is faster to warm."""
     pages = server.s3.get_paginator("list_objects_v2").paginate(Bucket="bucket", Prefix=prefix)
-    return sum(entry["Size"] for page in pages for entry in page.get("Contents", []))
+    entries = [entry for page in pages for entry in page.get("Contents", [])]
+    for entry in entries:
+        server.s3.delete_object(Bucket="bucket", Key=entry["Key"])
+    return sum(entry["Size"] for entry in entries)
 
 
 @contextlib.contextmanager
@@ -70,22 +74,22 @@ def pipeline_mounted(server: Any, directory: str) -> Iterator[tuple[str, Callabl
 def write_with_each(work: Work, blocks: list[bytes]) -> None:
     """The cluster is new, because one that knows the data would not upload it again."""
     import buckets
-    with buckets.Minio() as server, bucket_cluster(server) as cluster, contextlib.ExitStack() as stack:
-        with remora_mounts(cluster, 1, "--commit=auto") as ([node], [top]):
-            with warm(cluster.directory, work.size), work.ours(cluster[1], node):
+    with buckets.Minio() as server, remora.scratch() as directory, contextlib.ExitStack() as stack:
+        with bucket_cluster(server) as cluster, remora_mounts(cluster, 1, "--commit=auto") as ([node], [top]):
+            with warm(directory, work.size), work.ours(cluster[1], node):
                 write_durably(top, blocks)
-        assert stored_size(server, "v/data/") >= work.size
+        assert remove_objects(server, "v/data/") >= work.size
 
-        with pipeline_mounted(server, cluster.directory) as (top, cpu_s):
-            with warm(cluster.directory, work.size), work.yardstick(PIPELINE, servers_s=cpu_s):
+        with pipeline_mounted(server, directory) as (top, cpu_s):
+            with warm(directory, work.size), work.yardstick(PIPELINE, servers_s=cpu_s):
                 write_durably(top, blocks)
-        assert stored_size(server, "pipeline/") == work.size
+        assert remove_objects(server, "pipeline/") == work.size
 
-        juicefs = JuiceFs(stack, server, cluster.directory)
+        juicefs = JuiceFs(stack, server, directory)
         with juicefs.mounted() as top:
-            with warm(cluster.directory, work.size), work.yardstick(JUICEFS, servers_s=juicefs.cpu_s):
+            with warm(directory, work.size), work.yardstick(JUICEFS, servers_s=juicefs.cpu_s):
                 write_durably(top, blocks)
-        assert stored_size(server, "juicefs/") >= work.size
+        assert remove_objects(server, "juicefs/") >= work.size
 
 
 def write_cost(bench: Any) -> None:

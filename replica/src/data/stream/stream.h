@@ -52,7 +52,7 @@ struct streams {
     replica_stream_notify_fn *notify;
     void *context;
     _Atomic(replica_stream_crc_fn *) compute_crc; /* NULL: uploads want none */
-    pthread_mutex_t lock; /* protects the rest */
+    pthread_mutex_t lock;                         /* protects the rest */
     pthread_cond_t written;
     struct replica_table all, spans;
     uint64_t last_number;

@@ -118,6 +118,14 @@ bool node_bucket_checksums_may_be_crc(const struct node_bucket_task *task)
     return checksums->proven == S3_CHECKSUMS_CRC32C;
 }
 
+bool node_bucket_checksums_await_url(const struct node_bucket_task *task)
+{
+    const struct node_bucket_checksums *checksums = &task->site->checksums;
+
+    return task->order->operation == GOSSIP_BUCKET_DIGEST && !checksums->has_own_urls &&
+           !checksums->has_foreign_urls;
+}
+
 bool node_bucket_checksums_are_deferred(const struct node_bucket_task *task)
 {
     if (task->order->operation != GOSSIP_BUCKET_DIGEST)

@@ -328,6 +328,11 @@ static void hash_body(struct node_bucket_task *task)
     hashing->code = 0;
     hashing->is_urgent = atomic_load(&task->is_cancelled) || task->order->extents_n == 0 ||
                          !replica_span_is(&task->order->extents[0].content);
+
+    /* Otherwise a whole round of spans would get both hashes before the trial of the CRC could begin. */
+    if (node_bucket_checksums_await_url(task))
+        hashing->is_urgent = true;
+
     task->interrupt = hurry_hashing;
     if (upload->body.size <= REPLICA_CHUNK_SIZE)
         submit_finishing(task);

@@ -14,6 +14,7 @@ import sys
 import time
 from typing import TypeVar
 
+import direct_reads
 import loader_trace
 from loader_trace import Step
 
@@ -53,8 +54,12 @@ class File:
         except IndexError:  # The thread is ahead of another thread's open, or behind its close.
             return self.descriptors.setdefault(thread, io.FileIO(self.path))
 
+    def length_of(self, step: Step) -> int:
+        """Pages and direct reads may reach beyond the end of the file."""
+        return max(0, min(step.length, self.size - step.offset))
+
     def compare(self, data: int | bytes, step: Step) -> None:
-        length = min(step.length, self.size - step.offset)
+        length = self.length_of(step)
         assert libc.memcmp(data, self.original + step.offset, length) == 0, f"wrong bytes in `{step}`"
 
     def perform(self, step: Step) -> None:
@@ -70,12 +75,6 @@ class File:
                 data = os.pread(file.fileno(), length, offset)
                 assert len(data) == length, f"`{step}` is short"
                 self.compare(data, step)
-            case ["direct"]:
-                buffer = mmap.mmap(-1, length)  # It is aligned to a page.
-                with io.FileIO(os.open(self.path, os.O_RDONLY | os.O_DIRECT)) as file:
-                    n = os.preadv(file.fileno(), [buffer], offset)
-                assert n == min(length, self.size - offset), f"`{step}` is short"
-                self.compare(ctypes.addressof(ctypes.c_char.from_buffer(buffer)), step)
             case ["map"]:
                 self.mappings[thread] = map_file(self.descriptor(thread), offset, length)
             case ["populate"]:
@@ -93,14 +92,27 @@ class File:
                 raise ValueError(f"unknown action in `{step}`")
 
 
-def run_thread(files: list[File], steps: list[Step]) -> None:
+def run_thread(files: list[File], queue: direct_reads.Queue, steps: list[Step]) -> None:
+    submitted = []
     for step in steps:
-        files[step.file].perform(step)
+        if step.action == "direct":
+            queue.submit(len(submitted), files[step.file].path, step.offset, step.length)
+            submitted.append(step)
+        else:
+            files[step.file].perform(step)
+
+    for _ in submitted:
+        tag, data = queue.next_completed()
+        step = submitted[tag]
+        assert len(data) == files[step.file].length_of(step), f"`{step}` is short"
+        if data:  # A read can begin at the end of the file.
+            files[step.file].compare(direct_reads.address_of(data), step)
 
 
 def replay(trace: loader_trace.Trace, top: str, original: str) -> float:
     files = [File(f"{top}/{path}", f"{original}/{path}", size) for path, size in trace.files.items()]
     threads = {step.thread for phase in trace.phases for step in phase}
+    queue = direct_reads.Queue()
 
     with concurrent.futures.ThreadPoolExecutor(len(threads)) as pool:
         began = time.monotonic()
@@ -108,7 +120,7 @@ def replay(trace: loader_trace.Trace, top: str, original: str) -> float:
             by_thread = collections.defaultdict(list)
             for step in phase:
                 by_thread[step.thread].append(step)
-            list(pool.map(functools.partial(run_thread, files), by_thread.values()))
+            list(pool.map(functools.partial(run_thread, files, queue), by_thread.values()))
         return time.monotonic() - began
 
 

@@ -5,14 +5,15 @@ A line is a comment, or consists of words that one space separates:
     file PATH SIZE                    declares the next file; the first one has the number 0
     THREAD open FILE                  also `close`
     THREAD read FILE OFFSET LENGTH    one `read` or `pread`
-    THREAD direct FILE OFFSET LENGTH  a read with O_DIRECT; an asynchronous one has a thread of its own
+    THREAD direct FILE OFFSET LENGTH  submits a read with O_DIRECT, which ends before the next `wait`
     THREAD map FILE OFFSET LENGTH     `mmap`; `populate` is the same with MAP_POPULATE
     THREAD touch FILE OFFSET LENGTH   page faults in the mapping, one page after the other
     THREAD fadvise-ADVICE FILE OFFSET LENGTH   also `madvise-ADVICE`: random, sequential or willneed
     wait                              all threads finish the lines above before any continues
 
 The threads run concurrently, each through its own lines. A thread uses its own descriptor and mapping of a
-file if it has one, and otherwise the newest. The time that the loader spent computing is not recorded."""
+file if it has one, and otherwise the newest. Only one thread submits direct reads. The time that the loader
+spent computing is not recorded."""
 import pathlib
 from typing import NamedTuple
 

@@ -127,9 +127,9 @@ def parse_direct_reads(log: str, paths: list[pathlib.Path]) -> Iterator[Event]:
     """Only the number in flight matters, so the nth read gets the nth submission and the nth completion."""
     by_inode = {path.stat().st_ino: str(path) for path in paths}
     reads = zip(*(perf_events(log, kind) for kind in DIRECT_READ), strict=True)
-    for number, ((_, began, _), (_, _, words), (_, ended, _)) in enumerate(reads):
+    for (thread, began, _), (_, _, words), (_, ended, _) in reads:
         inode, offset, length = (int(words[words.index(key) + 1], 16) for key in ("ino", "offset", "length"))
-        yield Event(began, ended, -1 - number, "direct", by_inode[inode], offset, length)
+        yield Event(began, ended, thread, "direct", by_inode[inode], offset, length)
 
 
 def parse_faults(log: str, calls: list[Event]) -> Iterator[Event]:
@@ -173,13 +173,18 @@ def make_trace(events: list[Event], top: pathlib.Path, paths: list[pathlib.Path]
     threads: dict[int, int] = {}
     last_events = {event.thread: event for event in events}
 
-    busy_until, previous = 0.0, events[0]
+    busy_until, previous, has_direct_reads = 0.0, events[0], False
     for event in events:
         # A thread that begins while all others are idle has probably waited for their results. Free workers
         # are idle together only by chance, and wait only for the thread that has prepared their work.
-        takes_over = event.began > busy_until and event.thread != previous.thread
+        # The submitter of direct reads waits for them in the same way.
+        awaits_other = event.thread != previous.thread or has_direct_reads
+        takes_over = event.began > busy_until and awaits_other
         if takes_over and (not has_free_workers or previous is last_events[events[0].thread]):
             trace.phases.append([])
+            has_direct_reads = False
+        has_direct_reads |= event.action == "direct"
+
         thread = threads.setdefault(event.thread, len(threads))
         step = loader_trace.Step(thread, event.action, files[event.path], event.offset, event.length)
         trace.phases[-1].append(step)

@@ -16,10 +16,9 @@ static void read_head(const uint8_t *data, size_t size)
 
     assert(n > 0);
     assert(n * sizeof chunks->leaves < size);
-    assert(chunks[0].offset >= size);
+    assert(chunks[0].offset > n * sizeof chunks->leaves);
     for (size_t i = 1; i < n; i++)
         assert(chunks[i].offset > chunks[i - 1].offset);
-    assert(memcmp(&chunks[n - 1].leaves, data + size - sizeof chunks->leaves, sizeof chunks->leaves) == 0);
     free(chunks);
 }
 

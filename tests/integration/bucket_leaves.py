@@ -66,8 +66,9 @@ def pages_of(data: bytes) -> Callable[[int], bytes]:
 
 
 def download_leaves(cluster: BucketCluster, volume: str, path: str, expected: Callable[[int], bytes],
-                    offsets: list[int] = OFFSETS, has_credentials: bool = False) -> int:
-    """Reads the pages on a new cache, all from leaves. Returns the bytes that the bucket has sent to it.
+                    offsets: list[int] = OFFSETS, has_credentials: bool = False,
+                    chunk_reads: int = 0) -> int:
+    """Reads the pages on a new cache, all but `chunk_reads` from leaves. Returns the bytes from the bucket.
 
     A stalled machine makes reads fall back to chunks, so such an attempt is repeated."""
     for _ in range(ATTEMPTS):
@@ -76,7 +77,7 @@ def download_leaves(cluster: BucketCluster, volume: str, path: str, expected: Ca
         leaves, fallbacks, received = (metric(reader, f"remora_{name}_total") for name in
                                        ("scattered_bytes", "scattered_fallbacks", "bucket_received_bytes"))
         assert reader.stop() == 0
-        if fallbacks == 0:
-            assert received >= leaves == len(offsets) * LEAF, (received, leaves)
+        if fallbacks == chunk_reads:
+            assert received >= leaves == (len(offsets) - chunk_reads) * LEAF, (received, leaves)
             return received
-    raise AssertionError("the reads always fall back to chunks")
+    raise AssertionError(f"{fallbacks} reads fall back to chunks, instead of {chunk_reads}")

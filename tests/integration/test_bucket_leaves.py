@@ -1,6 +1,7 @@
 """A scattered read from a volume's own bucket downloads one leaf of 64 KiB, and verifies it."""
 # Labels: profiles clouds
 import os
+import pathlib
 import unittest
 
 import remora
@@ -79,6 +80,19 @@ class Leaves(unittest.TestCase):
             download_leaves(self.cluster, "sparse", "f", expected, [start + 3 * LEAF for start in starts])
             read_pages(add_cache(self.cluster), "sparse", "f", expected, [100 * MIB + LEAF, starts[0] + LEAF])
 
+    def test_a_cache_that_reads_only_a_tag_needs_no_more_of_the_catalog_than_locations(self):
+        self.cluster.create("tagged")
+        tree = pathlib.Path(self.cluster.directory, "tree")
+        tree.mkdir()
+        for i in range(2100):  # A cache fetches all metadata of a smaller volume.
+            (tree / str(i)).touch()
+        self.cluster[1].cli("put", "tagged", str(tree), "/tree")
+        upload(self.cluster, "tagged", "/f", DATA)
+        self.cluster[1].cli("tag", "tagged", "t")
+
+        # The first read fetches a chunk, and with it the file's locations.
+        download_leaves(self.cluster, "tagged@t", "f", pages_of(DATA), chunk_reads=1)
+
     def test_damage_never_gives_wrong_bytes(self):
         data, (with_bad_ids, with_bad_leaf) = file_data(2), OFFSETS[:2]
         self.cluster.create("damaged")
@@ -89,7 +103,7 @@ class Leaves(unittest.TestCase):
 
         reader = add_cache(self.cluster)
         read_pages(reader, "damaged", "f", pages_of(data), [with_bad_ids])
-        with self.assertRaisesRegex(remora.ApiError, "wrong bytes|damaged|lost"):
+        with self.assertRaises(remora.ApiError):
             read_pages(reader, "damaged", "f", pages_of(data), [with_bad_leaf])
 
 

@@ -5,6 +5,7 @@
 #include "transfer/leaves_bucket.h"
 
 #include "replica/mutant.h"
+#include "replica/number.h"
 #include "replica/object_head.h"
 #include "transfer/leaves_wire.h"
 #include "transfer/swarm_import_job.h"
@@ -15,6 +16,8 @@
 /* The ids of 56 GiB of data. Beyond that, the list that was unused for the longest time is displaced. */
 #define LISTS_BYTES_MAX ((size_t)32 << 20)
 #define LIST_KEPT_MS    120000 /* A loader returns to each of thousands of shards within this time. */
+/* It covers an aligned head of the largest object. A longer one counts as having no leaf ids. */
+#define UNKNOWN_HEAD_MAX (2 * REPLICA_LEAF_SIZE)
 
 enum list_kind { LIST_ROOT, LIST_PAGE, LIST_HEAD, LIST_KINDS_N };
 
@@ -309,7 +312,18 @@ static void attach_list(struct job *job, struct list *list)
     replica_list_append(&bucket->lists_by_use, &list->by_use);
 }
 
-static int download_list(struct job *job, const struct list_key *key, struct replica_object_range range)
+/* False: the list has to be downloaded. */
+static bool use_known_list(struct job *job, const struct list_key *key)
+{
+    struct list *list = find_list(job->bucket, key);
+
+    if (list != NULL)
+        attach_list(job, list);
+    return list != NULL;
+}
+
+static int download_list(struct job *job, const struct list_key *key, const struct replica_id *object,
+                         uint64_t offset, uint64_t size)
 {
     struct leaves_bucket *bucket = job->bucket;
     const struct gossip_swarm *swarm = bucket->swarm;
@@ -321,9 +335,9 @@ static int download_list(struct job *job, const struct list_key *key, struct rep
     *list = (struct list){.bucket = bucket,
                           .key = *key,
                           .download = {.volume = key->volume,
-                                       .object = range.object,
-                                       .offset = range.offset,
-                                       .size = range.size,
+                                       .object = *object,
+                                       .offset = offset,
+                                       .size = size,
                                        .done = on_list,
                                        .context = list},
                           .code = REPLICA_E_AGAIN};
@@ -340,9 +354,9 @@ static int download_list(struct job *job, const struct list_key *key, struct rep
     return 0;
 }
 
-/* Finds the object that has the piece. The location is narrowed to that piece. */
+/* Finds an object that has the piece. *ret_piece is the part of its location that is only that piece. */
 static int locate_piece(const struct job *job, struct replica_piece piece,
-                        struct replica_location *ret_location)
+                        struct replica_location *ret_location, struct replica_extent *ret_piece)
 {
     const struct gossip_swarm *swarm = job->bucket->swarm;
     const struct leaves_bucket_read *read = job->read;
@@ -351,7 +365,7 @@ static int locate_piece(const struct job *job, struct replica_piece piece,
     const int rv = swarm->bucket_ops->locate(swarm->bucket, &swarm->imports->locator, &read->volume,
                                              &read->content, slot, NULL /* avoided */, ret_location);
     if (rv == 0)
-        ret_location->extent = replica_extent_part(&ret_location->extent, slot, 1);
+        *ret_piece = replica_extent_part(&ret_location->extent, slot, 1);
     return rv;
 }
 
@@ -360,39 +374,37 @@ static int use_ids(struct job *job, enum list_kind kind, struct replica_piece pi
     const struct list_key key = {
         .volume = job->read->volume, .content = job->read->content, .kind = kind, .page = piece.index};
     struct replica_location location;
+    struct replica_extent ids;
 
-    struct list *list = find_list(job->bucket, &key);
-    if (list != NULL) {
-        attach_list(job, list);
+    if (use_known_list(job, &key))
         return 0;
-    }
 
-    const int rv = locate_piece(job, piece, &location);
+    const int rv = locate_piece(job, piece, &location, &ids);
     if (rv != 0)
         return rv;
-    return download_list(job, &key, replica_catalog_part(&location, 0));
+    return download_list(job, &key, &location.object, ids.offset, replica_extent_size(&ids));
 }
 
-static int use_head(struct job *job, const struct replica_id *id)
+static int use_head(struct job *job, const struct replica_location *location)
 {
     const struct gossip_swarm *swarm = job->bucket->swarm;
-    const struct list_key key = {.volume = job->read->volume, .object = *id, .kind = LIST_HEAD};
+    const struct list_key key = {.volume = job->read->volume, .object = location->object, .kind = LIST_HEAD};
     struct replica_object object;
 
-    struct list *list = find_list(job->bucket, &key);
-    if (list != NULL) {
-        attach_list(job, list);
+    if (use_known_list(job, &key))
         return 0;
-    }
 
-    const int rv = swarm->bucket_ops->find_object(swarm->bucket, &key.volume, id, &object);
-    if (rv != 0)
+    /* A new cache may have only the locations of a file. The head ends before any of them begins. */
+    const int rv = swarm->bucket_ops->find_object(swarm->bucket, &key.volume, &key.object, &object);
+    if (rv == REPLICA_E_NOTFOUND)
+        object.index_size = replica_min(location->extent.offset, UNKNOWN_HEAD_MAX);
+    else if (rv != 0)
         return rv;
 
     /* The size tells most objects without leaf ids apart, which saves their readers a round trip. */
     if (object.index_size <= sizeof(struct replica_leaf_ids))
         return REPLICA_E_ABSENT;
-    return download_list(job, &key, (struct replica_object_range){*id, 0, (uint32_t)object.index_size});
+    return download_list(job, &key, &key.object, 0 /* offset */, object.index_size);
 }
 
 static int start_downloads(struct job *job)
@@ -401,15 +413,17 @@ static int start_downloads(struct job *job)
     const struct leaves_bucket_read *read = job->read;
     const struct replica_piece page = {REPLICA_PIECE_PAGE, job->chunk / REPLICA_PAGE_CHUNKS};
     struct replica_location location;
+    struct replica_extent chunk;
 
-    int rv = locate_piece(job, (struct replica_piece){REPLICA_PIECE_CHUNK, job->chunk}, &location);
+    assert(read->content.length > REPLICA_CHUNK_SIZE); /* It has a PAGE. */
+
+    int rv = locate_piece(job, (struct replica_piece){REPLICA_PIECE_CHUNK, job->chunk}, &location, &chunk);
     if (rv != 0)
         return rv;
-    if (!replica_object_head_covers(&location.extent))
+    if (!replica_object_head_covers(&chunk))
         return REPLICA_E_NOTFOUND;
-    assert(read->content.length > REPLICA_CHUNK_SIZE); /* so it has a PAGE */
 
-    rv = use_head(job, &location.object);
+    rv = use_head(job, &location);
     if (rv == 0)
         rv = use_ids(job, LIST_PAGE, page);
     if (rv == 0 && read->content.length > REPLICA_PAGE_SIZE)
@@ -417,11 +431,11 @@ static int start_downloads(struct job *job)
     if (rv != 0)
         return rv;
 
-    job->chunk_offset = location.extent.offset;
+    job->chunk_offset = chunk.offset;
     job->download = (struct bucket_download){
         .volume = read->volume,
         .object = location.object,
-        .offset = job->chunk_offset + read->range.first % REPLICA_CHUNK_LEAVES * REPLICA_LEAF_SIZE,
+        .offset = chunk.offset + read->range.first % REPLICA_CHUNK_LEAVES * REPLICA_LEAF_SIZE,
         .size = leaves_wire_size(&read->content, read->range),
         .done = on_leaves,
         .context = job};

@@ -60,8 +60,8 @@ struct replica_head_chunk {
     uint64_t offset; /* of the chunk in its object */
     struct replica_leaf_ids leaves;
 };
-/* Decodes an untrusted head of exactly that size, without verifying its leaf ids. *ret_chunks is returned to
- * the caller, who frees it. Errors: ABSENT (it has no leaf ids), MALFORMED, VERSION, NOMEM. */
+/* Decodes an untrusted head, which other bytes may follow, without verifying its leaf ids. *ret_chunks is
+ * returned to the caller, who frees it. Errors: ABSENT (it has no leaf ids), MALFORMED, VERSION, NOMEM. */
 int replica_object_head_read(const uint8_t *data, size_t size, struct replica_head_chunk **ret_chunks,
                              size_t *ret_n);
 

@@ -90,14 +90,14 @@ static int copy_leaf_ids(const uint8_t *head, size_t size, const struct extent_i
 
     if (index->head_size == index->size || n == 0)
         return REPLICA_E_ABSENT;
-    if (index->head_size != size || index->size + n * sizeof(struct replica_leaf_ids) > size)
+    if (index->head_size > size || index->size + n * sizeof(struct replica_leaf_ids) > index->head_size)
         return REPLICA_E_MALFORMED;
 
     struct replica_head_chunk *chunks = malloc(n * sizeof *chunks);
     if (chunks == NULL)
         return REPLICA_E_NOMEM;
 
-    const uint8_t *ids = head + size - n * sizeof chunks->leaves;
+    const uint8_t *ids = head + index->head_size - n * sizeof chunks->leaves;
     for (size_t i = 0; replica_object_head_next(index->extents, index->n, &cursor, &chunk); i++) {
         chunks[i].offset = chunk.offset;
         memcpy(&chunks[i].leaves, ids + i * sizeof chunks->leaves, sizeof chunks->leaves);

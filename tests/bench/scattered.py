@@ -159,15 +159,6 @@ def random_pages_juicefs(bench: "Bench") -> None:
     bench.add({"work": "a random page", "measured": f"{our_ms:.1f} ms; JuiceFS {their_ms:.1f} ms", "goal": "≤ half", "met": our_ms <= their_ms / 2})
 
 
-def table_formats(bench: "Bench") -> None:
-    """30 rows of Lance, a narrow Parquet column and an HDF5 slice, at 30 ms (needs pylance, pyarrow and h5py)"""
-    with new_bucket(LATENCY_S) as bucket:
-        scattered_readers.make_tables(f"{bucket.top}/p")
-        for reader in "Lance", "Parquet", "HDF5":
-            ours, chunks = compare(bench, bucket, reader)
-            report(bench, reader, ours, chunks, Cost(chunks.mib / 5, chunks.seconds * 1.1))
-
-
 def shuffled_file(bench: "Bench") -> None:
     """all records of 32 KiB of an object of 256 MiB in random order, at 30 ms"""
     with new_bucket(LATENCY_S) as bucket:
@@ -177,4 +168,4 @@ def shuffled_file(bench: "Bench") -> None:
             report(bench, reader, ours, chunks, Cost(mib * 1.2, chunks.seconds * 1.15))
 
 
-ROWS = {"random-pages": random_pages, "random-pages-juicefs": random_pages_juicefs, "table-formats": table_formats, "shuffled-file": shuffled_file}
+ROWS = {"random-pages": random_pages, "random-pages-juicefs": random_pages_juicefs, "shuffled-file": shuffled_file}

@@ -3,13 +3,14 @@
  *
  *   bench_read_pipeline DIRECTORY CACHE SOURCE ADDRESS PORT TARGET
  *
- * DIRECTORY is mounted, and has the object TARGET of that HTTP server under every name. TARGET is the path and
- * query of a presigned URL. SOURCE is a local copy in whole chunks, which is only hashed before the mount.
+ * DIRECTORY is mounted, and has the object TARGET of that HTTP server under every name. TARGET is the path
+ * and query of a presigned URL. SOURCE is a local copy in whole chunks, which is only hashed before the
+ * mount.
  *
- * The first open starts the download. Each connection takes the next range, and receives each chunk straight
- * into its one buffer. It verifies the chunk with the same SHA-256 code as the node, writes it to the file CACHE,
- * and starts its writeback. A read waits for its chunks, and the kernel copies the reply from a mapping of
- * CACHE. The program needs root, and ends when the directory is unmounted. */
+ * The first open starts the download. Each connection takes the next range, and receives each chunk
+ * straight into its one buffer. It verifies the chunk with the same SHA-256 code as the node, writes it to
+ * the file CACHE, and starts its writeback. A read waits for its chunks, and the kernel copies the reply
+ * from a mapping of CACHE. The program needs root, and ends when the directory is unmounted. */
 #include "fs/mountd/wire.h"
 #include "replica/lanes.h"
 #include "replica/merkle.h"

@@ -1,7 +1,8 @@
 """See reading.sh, which runs this in namespaces of its own.
 
-The systems take turns, and each run has new readers. The CPU time is that of the system's daemons, without MinIO and the reading program. The
-floor is read_pipeline.c; build the target bench_read_pipeline for it. JuiceFS needs `juicefs` and `redis-server` in PATH."""
+The systems take turns, and each run has new readers. The CPU time is that of the system's daemons, without
+MinIO and the reading program. The floor is read_pipeline.c; build the target bench_read_pipeline for it.
+JuiceFS needs `juicefs` and `redis-server` in PATH."""
 import argparse
 import concurrent.futures
 import contextlib
@@ -29,7 +30,8 @@ PIPELINE = f"{HERE}/../../build/release/tests/bench_read_pipeline"
 PREFETCHED = 256 * MIB  # A cache can be this far ahead of its reader.
 # What Remora, libcrypto and Go are told, so that they ignore a CPU's extensions.
 HIDDEN = {"sha": ["REMORA_TEST_HIDE_CPU=sha", "OPENSSL_ia32cap=:~0x20000000", "GODEBUG=cpu.sha=off"],
-          "sha,avx512": ["REMORA_TEST_HIDE_CPU=sha,avx512", "OPENSSL_ia32cap=:~0x20010000", "GODEBUG=cpu.sha=off,cpu.avx512f=off"]}
+          "sha,avx512": ["REMORA_TEST_HIDE_CPU=sha,avx512", "OPENSSL_ia32cap=:~0x20010000",
+                         "GODEBUG=cpu.sha=off,cpu.avx512f=off"]}
 
 host_numbers = itertools.count(1)
 
@@ -42,7 +44,8 @@ class Run(NamedTuple):
 
 def make_host(variables: list[str]) -> Host:
     host = Host(next(host_numbers), 0)
-    host.prefix = ["nsenter", f"--net=/run/netns/{host.name}", "env", *variables]  # This process has to see its mounts.
+    # Unlike `ip netns exec`, this leaves the host's mounts visible to this process.
+    host.prefix = ["nsenter", f"--net=/run/netns/{host.name}", "env", *variables]
     return host
 
 
@@ -58,8 +61,10 @@ class Remora(cold_start_systems.Remora):
 
 class JuiceFS(cold_start_systems.JuiceFS):
     def add_reader(self, host: Host) -> None:
-        self.spawn(host, "juicefs", "mount", "--no-usage-report", "--no-agent", "--no-syslog", "--backup-meta", "0", "--cache-dir",
-                   f"{self.directory}/{host.name}", "--log", f"{self.directory}/juicefs.log", f"redis://{self.control.address}:6379/1", self.top(host))
+        self.spawn(host, "juicefs", "mount", "--no-usage-report", "--no-agent", "--no-syslog",
+                   "--backup-meta", "0", "--cache-dir", f"{self.directory}/{host.name}",
+                   "--log", f"{self.directory}/juicefs.log",
+                   f"redis://{self.control.address}:6379/1", self.top(host))
         remora.wait_for("juicefs mount", lambda: os.path.ismount(self.top(host)))
 
 
@@ -75,8 +80,8 @@ class Floor(cold_start_systems.System):
         os.makedirs(mount_point)
         os.mkdir(cache)
 
-        self.spawn(host, PIPELINE, mount_point, f"{cache}/f", f"{self.model}/f", self.server.host.address, str(self.server.ports[0]),
-                   url.removeprefix(self.server.url))
+        self.spawn(host, PIPELINE, mount_point, f"{cache}/f", f"{self.model}/f", self.server.host.address,
+                   str(self.server.ports[0]), url.removeprefix(self.server.url))
         remora.wait_for("the pipeline's mount", lambda: os.path.ismount(mount_point))
         self.stack.callback(self.run, "umount", "-l", mount_point)
 
@@ -112,7 +117,8 @@ def touch_memory(size: int) -> mmap.mmap:
 
 
 def read_file(path: str, memory: mmap.mmap) -> None:
-    """WarmMemory follows only the cache. The mount's pages would take what it frees, so the reader frees as much again."""
+    """WarmMemory follows only the cache. The mount's pages would take what it frees, so the reader
+    frees as much again."""
     block = bytearray(MIB)
     with open(path, "rb", buffering=0) as file:
         for at in range(0, len(memory), MIB):
@@ -124,12 +130,15 @@ def read_file(path: str, memory: mmap.mmap) -> None:
 def measure(system: System, hosts: list[Host], size: int) -> Run:
     paths = [f"{system.top(host)}/model/f" for host in hosts]
     memories = [touch_memory(size) for _ in hosts]
-    pids = [int(pid) for host in [system.control, *hosts] for pid in subprocess.check_output(["ip", "netns", "pids", host.name]).split()]
+    pids = [int(pid) for host in [system.control, *hosts]
+            for pid in subprocess.check_output(["ip", "netns", "pids", host.name]).split()]
 
     def counters() -> tuple[float, float, float]:
-        return time.monotonic(), sum(map(pid_s, pids)) * GIB / size / len(hosts), system.server.host.sent() / size
+        cpu_s = sum(map(pid_s, pids)) * GIB / size / len(hosts)
+        return time.monotonic(), cpu_s, system.server.host.sent() / size
 
-    with contextlib.closing(WarmMemory(len(hosts) * size, system.directory, PREFETCHED)), concurrent.futures.ThreadPoolExecutor(len(hosts)) as pool:
+    with contextlib.closing(WarmMemory(len(hosts) * size, system.directory, PREFETCHED)), \
+            concurrent.futures.ThreadPoolExecutor(len(hosts)) as pool:
         before = counters()
         list(pool.map(read_file, paths, memories))
         run = Run(*(after - first for first, after in zip(before, counters())))
@@ -152,20 +161,22 @@ def compare(options: argparse.Namespace, systems: dict[str, System], rate: int) 
     link = f"{rate} Mbit/s" if rate else "no limit"
     for name, its_runs in runs.items():
         median, costs = Run(*map(statistics.median, zip(*its_runs))), [run.cpu_s for run in its_runs]
-        print(f"{name:8} {link:11} {median.seconds:.2f} s; CPU {median.cpu_s:.2f} s/GiB ({min(costs):.2f} to {max(costs):.2f}); "
-              f"the bucket sent {median.copies:.2f}", flush=True)
+        print(f"{name:8} {link:11} {median.seconds:.2f} s; CPU {median.cpu_s:.2f} s/GiB "
+              f"({min(costs):.2f} to {max(costs):.2f}); the bucket sent {median.copies:.2f}", flush=True)
 
 
 def main() -> None:
     installed = [name for name, system in SYSTEMS.items() if system.is_installed()]
-    parser = argparse.ArgumentParser(prog="reading.sh", description="New nodes read a large file that is only in a bucket.")
+    parser = argparse.ArgumentParser(prog="reading.sh",
+                                     description="New nodes read a large file that is only in a bucket.")
     parser.add_argument("size", type=int, metavar="SIZE", help="of the file, in MiB")
-    parser.add_argument("--rates", type=int, nargs="+", default=[600, 0], metavar="MBIT/S", help="of each reader's link; 0 is no limit (600 0)")
+    parser.add_argument("--rates", type=int, nargs="+", default=[600, 0], metavar="MBIT/S",
+                        help="of each reader's link; 0 is no limit (600 0)")
     parser.add_argument("--readers", type=int, default=1, help="how many nodes read at once (1)")
     parser.add_argument("--systems", nargs="+", choices=installed, default=installed)
     parser.add_argument("--runs", type=int, default=3, help="of which the median is shown (3)")
     parser.add_argument("--hide", choices=HIDDEN, help="extensions of the CPU that the readers ignore")
-    parser.add_argument("--directory", help="for the caches and the buckets, instead of a tmpfs with large pages")
+    parser.add_argument("--directory", help="for the caches and the buckets, instead of a tmpfs")
     options = parser.parse_args()
 
     tempfile.tempdir = private_directory()
@@ -175,7 +186,8 @@ def main() -> None:
     with contextlib.ExitStack() as stack:
         model = stack.enter_context(remora.scratch())
         make_file(f"{model}/f", options.size * MIB)
-        systems = {name: SYSTEMS[name](stack, [make_host([]) for _ in range(3)], model) for name in options.systems}
+        systems = {name: SYSTEMS[name](stack, [make_host([]) for _ in range(3)], model)
+                   for name in options.systems}
         for rate in options.rates:
             compare(options, systems, rate)
 

@@ -1,4 +1,5 @@
-"""A download lets the bytes of a piece gather in its socket, so that it is not woken for each packet. No byte may get stuck there."""
+"""A download lets the bytes of a piece gather in its socket, so that it is not woken for each packet.
+No byte may get stuck there."""
 import os
 import time
 import unittest
@@ -21,7 +22,8 @@ class Trickle(Server):
     def serve(self, handler):
         first, last = map(int, handler.headers["Range"].removeprefix("bytes=").split("-"))
         body = self.data[first:last + 1]
-        handler.send_head(206, [("Content-Length", len(body)), ("Content-Range", f"bytes {first}-{first + len(body) - 1}/{len(self.data)}")])
+        sent = f"bytes {first}-{first + len(body) - 1}/{len(self.data)}"
+        handler.send_head(206, [("Content-Length", len(body)), ("Content-Range", sent)])
 
         for at in range(0, len(body), PACKET):
             time.sleep(self.pause_s)

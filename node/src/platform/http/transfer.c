@@ -23,7 +23,7 @@
 #define SLOW_STALL_MS    30000
 #define FIRST_CONNECT_MS 10000
 #define GATHER_MS        200 /* A slower connection is read anyway, so that it does not seem stalled. */
-/* What the TLS library may have taken from the socket without passing it on: four records, if it reads ahead. */
+/* What the TLS library may have read from the socket and not passed on: four records, if it reads ahead. */
 #define TLS_HELD_MAX (68 * 1024)
 
 struct http_transfer {

@@ -171,7 +171,7 @@ static int write_to_page_cache(struct store *store, struct store_item *item, uin
 /* The swarm requests only what fits. Chunks that were in flight when the disk fell behind may still find the buffer full. */
 int store_behind_receive(struct store *store, struct store_item *item, uint32_t chunk, const void *data)
 {
-    /* A write that seems to stall there has only waited for a CPU or for pages, and the buffer needs both again. */
+    /* A slow write to a tmpfs has waited for a CPU or for pages, and the buffer would need more of both. */
     if (store->behind.options.is_in_memory)
         return store_write_chunk(store, item, chunk, data, false);
 

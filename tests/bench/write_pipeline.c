@@ -1,12 +1,14 @@
-/* The bare pipeline of a write through a mount to a bucket: what must happen to each byte, without any protocol.
+/* The bare pipeline of a write through a mount to a bucket: what must happen to each byte, without any
+ * protocol.
  *
  *   bench_write_pipeline DIRECTORY COPY PORT PREFIX
  *
- * It mounts DIRECTORY, where a program may create one file, and write it in order and in blocks of 1 MiB. Each byte is
+ * It mounts DIRECTORY, where a program may create one file, and write it in order and in blocks of 1 MiB.
+ * Each byte is
  *
  *   1. received from FUSE, bypassing the mount's page cache,
  *   2. written to the file COPY, whose writeback is started,
- *   3. hashed for the content id and added to a CRC32C, with the node's own code, while the CPU still caches it,
+ *   3. hashed for the content id and added to a CRC32C, with the node's own code, while it is cached,
  *   4. sent to an S3 server on loopback, in anonymous PUTs of 16 MiB whose paths begin with PREFIX.
  *
  * An fsync of DIRECTORY returns once the server has verified and stored everything.

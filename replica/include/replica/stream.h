@@ -34,7 +34,7 @@ int replica_stream_read(struct replica_contents *contents, uint64_t stream, uint
 uint64_t replica_stream_checksum(struct replica_contents *contents, const struct replica_content_id *content,
                                  uint32_t chunk);
 
-/* CRCs for uploads. A chunk's CRC costs little while the chunk is being hashed, and saves its upload a pass. */
+/* CRCs for uploads. A chunk's CRC costs little while it is being hashed, and saves its upload a pass. */
 
 /* Returns the CRC of REPLICA_CHUNK_SIZE bytes. */
 typedef uint32_t replica_stream_crc_fn(const uint8_t *chunk);

@@ -43,7 +43,7 @@ void node_bucket_body_note_verified(struct node_bucket_body *body);
 /* Reads up to n bytes of a whole chunk without verifying or copying them, and returns their number. 0: use
  * node_bucket_body_read for this position. */
 size_t node_bucket_body_read_into(struct node_bucket_body *body, uint64_t at, void *data, size_t n);
-/* The CRC that the store has kept (replica/stream.h), if a whole chunk begins at that position; otherwise 0. */
+/* The CRC that the store has kept (replica/stream.h), if a whole chunk begins at `at`; otherwise 0. */
 uint32_t node_bucket_body_recall_crc(struct node_bucket_body *body, uint64_t at);
 
 #endif

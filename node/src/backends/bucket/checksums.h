@@ -42,7 +42,7 @@ enum s3_checksums node_bucket_checksums_choose(const struct node_bucket_task *ta
 /* Whether file data that goes to the task's bucket carries a CRC32C, or may do so after a trial. */
 bool node_bucket_checksums_may_be_crc(const struct node_bucket_task *task);
 
-/* Whether the task is a DIGEST for one of the bucket's first URLs, which show if this node can sign itself. */
+/* Whether the task is a DIGEST before the bucket's first URL, which shows if this node can sign itself. */
 bool node_bucket_checksums_await_url(const struct node_bucket_task *task);
 
 /* Whether the task is a DIGEST that leaves the hashing to its PUT, because no URL will depend on the result. */

@@ -9,8 +9,9 @@
  *
  * For an encrypted bucket, both stages encrypt the body with the same salt, so the digest is that of the ciphertext.
  *
- * Hashing computes only the checksums that the server is known to need (checksums.h). If that is the CRC32C, it
- * does not read chunks that were written on this node: the store has computed their CRCs together with their ids.
+ * Hashing computes only the checksums that the server is known to need (checksums.h). If that is the
+ * CRC32C, it does not read chunks that were written on this node: the store has computed their CRCs together
+ * with their ids.
  *
  * If either stage meets a chunk of a derived content that is on other nodes only, it fetches that chunk. Hashing then
  * continues, and sending starts over. */
@@ -419,8 +420,8 @@ static uint32_t compute_crc(const uint8_t *chunk)
     return s3_crc32c_add(0, chunk, REPLICA_CHUNK_SIZE);
 }
 
-/* The next chunks will probably go where this upload goes, so a node that sends no CRCs does not pay for them.
- * This cannot wait for the trial, because a writer fills hundreds of chunks meanwhile. */
+/* The next chunks will probably go where this upload goes, so a node that sends no CRCs does not pay for
+ * them. This cannot wait for the trial, because a writer fills hundreds of chunks meanwhile. */
 static void choose_kept_crcs(const struct node_bucket_task *task)
 {
     const struct gossip_bucket_order *order = task->order;

@@ -59,8 +59,8 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
     pthread_mutex_lock(&mount->inodes.lock);
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
 
-    /* Readers of the picture use a mark only to recognize an abandoned file (mount_saves_note_open). A new file
-     * that its writer has closed was not abandoned before, or it would count as a replacement. */
+    /* Readers of the picture use a mark only to recognize an abandoned file (mount_saves_note_open). A new
+     * file that its writer has closed was not abandoned before, or it would count as a replacement. */
     if (mark != REPLICA_VIEW_MARK_NONE || !save->rules.may_be_closed || save->rules.replaces)
         *concerns_readers = true;
     pthread_mutex_unlock(&mount->inodes.lock);

@@ -17,6 +17,7 @@ from trial.fleet import Fleet
 from trial.machine import ADA, PYTHON, SHARED, Machine
 
 RUNS = f"{ADA.home}/runs"
+LOGS = f"{RUNS}/logs"  # In the mount's root, each transaction of MLflow's database would make a commit.
 PORT = 6006
 POLL_S = 0.5
 # The trial's own directory for bytecode would make Python compile all those modules again.
@@ -52,7 +53,7 @@ def fetch_json(machine: Machine, path: str) -> Any:
 class Job:
     def __init__(self, machine: Machine, mode: str, tracker: str, name: str) -> None:
         self.stop_file = machine.shared / f"{name}.stop"
-        program = f"{PYTHON} {SHARED}/track.py {tracker} {RUNS} {name} {SHARED}/{self.stop_file.name}"
+        program = f"{PYTHON} {SHARED}/track.py {tracker} {LOGS} {name} {SHARED}/{self.stop_file.name}"
         self.process = start(machine, f"remora run -v runs:{RUNS}:{mode} -- {program}")
 
     def wait_for_growth(self, read_curve: Callable[[], Curve]) -> None:
@@ -80,7 +81,7 @@ class Job:
 def check_tensorboard(trainer: Machine, first: Machine, second: Machine) -> None:
     """TensorBoard has two readers of event files, in Rust and in Python. Each gets one way to follow."""
     def read_curve(machine: Machine) -> Curve:
-        points = fetch_json(machine, "data/plugin/scalars/scalars?run=live&tag=loss")
+        points = fetch_json(machine, "data/plugin/scalars/scalars?run=logs/live&tag=loss")
         return [(step, loss) for _, step, loss in points]
 
     server = f"{PYTHON} -m tensorboard.main --logdir {RUNS} --host 127.0.0.1 --port {PORT}"
@@ -121,7 +122,7 @@ def check_mlflow(trainer: Machine, watcher: Machine, second_trainer: Machine) ->
     logged = Job(trainer, "commit=auto", "mlflow", "earlier").finish()
 
     # Without its background jobs and further workers, the server starts in a fraction of the time.
-    server = f"{PYTHON} -m mlflow server --backend-store-uri sqlite:///{RUNS}/mlflow.db --port {PORT}"
+    server = f"{PYTHON} -m mlflow server --backend-store-uri sqlite:///{LOGS}/mlflow.db --port {PORT}"
     start(watcher, f"MLFLOW_SERVER_ENABLE_JOB_EXECUTION=false remora run -v runs:{RUNS}:shared -- "
                    f"{server} --workers 1")
     wait_for("the server does not start", lambda: fetch(watcher, "health"))

@@ -28,6 +28,7 @@ def with_tensorboard():
 def with_mlflow():
     import mlflow
 
+    os.makedirs(directory, exist_ok=True)
     os.chdir(directory)  # MLflow keeps the artifacts in ./mlruns.
     mlflow.set_tracking_uri(f"sqlite:///{directory}/mlflow.db")
     with mlflow.start_run(run_name=run):

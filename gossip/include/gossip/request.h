@@ -31,7 +31,8 @@ enum gossip_peer_request_kind {
     /* volume, content, first, count (0: all) → when present: nothing, or for a whole content a struct
      * gossip_progress. Of a content that is larger than
      * contents_limit only ranges of a few chunks, and what was read of it goes first. BUSY: all the space is
-     * taken by what others are reading; ask again */
+     * taken by what others are reading; ask again. With `view` and `read.path`, a program has missed that
+     * file, and its neighbours may be prefetched (gossip/planner.h) */
     GOSSIP_PEER_FETCH,
     /* volume, content, first: that chunk, which was here, has been read → nothing, at once. What follows is
      * brought to whoever reads in order */
@@ -119,7 +120,7 @@ struct gossip_peer_request {
         is_prefetch; /* FETCH: nobody waits for it, so it displaces no data in use, and a range may be shortened */
     bool
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
-    bool is_read; /* FETCH: a program reads the data, so the files beside it may be prefetched */
+    bool is_distant; /* FETCH: as of struct gossip_planner_place */
     bool is_warm; /* FETCH: the data is kept as if it had been reused */
     uint64_t bytes;
     uint64_t stream;
@@ -134,7 +135,7 @@ struct gossip_peer_request {
     /* PIN: where the symbolic links in path and below it lead. Borrowed for the step; NULL: there are none. */
     const struct replica_path_set *targets;
     const struct gossip_bucket_request *bucket; /* BUCKET: borrowed until the final answer or CANCEL */
-    struct replica_view_read read;              /* NAMES: borrowed for the step */
+    struct replica_view_read read;              /* NAMES, FETCH: borrowed for the step */
     bool needs_whole;                           /* NAMES */
     bool held, updates;
     bool

@@ -11,6 +11,7 @@
 #define GOSSIP_SWARM_H
 
 #include "gossip/member.h"
+#include "gossip/planner.h"
 
 /* Contents wanted at once: more than one commit can name (about 300,000); a small one costs 250 bytes. More
  * is refused: BUSY, and a WANT without token is dropped. */
@@ -42,12 +43,6 @@ void gossip_swarm_options_default(struct gossip_swarm_options *options);
 
 /* Above this size, a file's round trips matter little beside its transfer, and programs often read only a part. */
 #define GOSSIP_SWARM_SMALL_MAX ((uint64_t)4 << 20)
-
-/* A file of a directory that is larger than GOSSIP_SWARM_SMALL_MAX. */
-struct gossip_swarm_sibling {
-    struct replica_content_id content;
-    uint64_t pattern; /* It is equal for names that differ only in their digits. */
-};
 
 /* How the module learns who may have, or may get, a volume's contents. */
 struct gossip_swarm_directory {
@@ -98,11 +93,14 @@ struct gossip_swarm_directory {
                   struct replica_bases *ret_bases);
     /* Two newer versions of the content are here or coming, so no difference needs it. It is set if `bases` is. */
     void (*superseded)(void *context, const struct replica_content_id *content);
-    /* Lists the large files in the directory of `content`, in the order of their names, and returns their number. NULL: no
-     * other files are prefetched. */
-    size_t (*siblings)(void *context, const struct replica_id *volume,
-                       const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
-                       size_t max);
+    /* For the planner, which calls these three only for events with a place. `walk` returns as replica_map_files,
+     * or NOTFOUND if the view is closed, and *reads grows. */
+    int (*walk)(void *context, const struct gossip_planner_walk *walk, size_t *reads);
+    /* An estimate of the size of all files that a view shows; UINT64_MAX: there is none. */
+    uint64_t (*view_bytes)(void *context, const struct replica_id *view);
+    /* Requests a small content as a prefetch. This steps the swarm, and has the errors of a step. */
+    int (*prefetch)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
+                    uint64_t token);
     /* Whether the content may be prefetched: it has not been purged since it was listed. NULL: always. */
     bool (*may_prefetch)(void *context, const struct replica_id *volume,
                          const struct replica_content_id *content);
@@ -144,7 +142,8 @@ struct gossip_swarm_event {
         following; /* PIECE: further chunks of the run that were written with `piece`; 0 unless code is 0 */
     bool is_buffered; /* PIECE: the piece waited in memory before it was written, as on the data channel */
     uint32_t first, count;
-    bool is_read;  /* WANT, WANT_RANGE: a program reads the data, so its siblings may be prefetched */
+    /* WANT, WANT_RANGE: where a program has missed the data; borrowed. NULL: no other file is prefetched. */
+    const struct gossip_planner_place *place;
     bool is_exact; /* WANT_RANGE: nothing after the range is prefetched */
     bool
         is_prefetch; /* WANT with a token, WANT_RANGE: nobody waits for it, so it must not displace data in use */

@@ -2,7 +2,7 @@
 
 #include "gossip/budget.h"
 #include "peer/peer.h"
-#include "transfer/swarm_series.h"
+#include "transfer/planner.h"
 #include "volume/quorum/writer/quorum_writer.h"
 
 void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t size)
@@ -46,7 +46,7 @@ void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_
 {
     retention_usage_read(&peer->retention, read, now_ms);
     gossip_budget_note_read(gossip_budget_of(peer->swarm), read);
-    swarm_series_note_read(peer->swarm, &read->content, read->is_open ? 0 : read->n, now_ms);
+    planner_series_note_read(peer->swarm->planner, &read->content, read->is_open ? 0 : read->n, now_ms);
 }
 
 bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct replica_content_id *content)

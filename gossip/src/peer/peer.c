@@ -229,6 +229,18 @@ static int request_for_module(void *context, const struct gossip_peer_request *r
     return peer_request(peer, &event, peer->running.update);
 }
 
+static int prefetch_content(void *context, const struct replica_id *volume,
+                            const struct replica_content_id *content, uint64_t token)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH,
+                                                .token = token,
+                                                .volume = *volume,
+                                                .content = *content,
+                                                .is_prefetch = true};
+
+    return request_for_module(context, &request);
+}
+
 static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_options *options)
 {
     const struct gossip_bucket wiring = {.options = options->bucket,
@@ -328,7 +340,9 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .is_small_append = is_small_append,
                                                .bases = peer_bases_of,
                                                .superseded = peer_bases_supersede,
-                                               .siblings = peer_siblings_of,
+                                               .walk = peer_places_walk,
+                                               .view_bytes = peer_places_view_bytes,
+                                               .prefetch = prefetch_content,
                                                .may_prefetch = may_prefetch,
                                                .caches = caches};
     struct gossip_control_options control = options->control;

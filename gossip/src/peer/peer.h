@@ -71,10 +71,12 @@ bool peer_failed_takes(struct gossip_peer *peer, const struct gossip_peer_event 
 bool peer_bases_of(void *context, const struct replica_id *volume, const struct replica_content_id *content,
                    struct replica_bases *ret_bases);
 
-/* siblings.c: its `siblings`. The list includes the content, unless it is empty. */
-size_t peer_siblings_of(void *context, const struct replica_id *volume,
-                        const struct replica_content_id *content, struct gossip_swarm_sibling *ret,
-                        size_t max);
+/* places.c: where the program of a FETCH reads. The place's path points into `text`. False: it is not known. */
+bool peer_places_find(const struct gossip_peer *peer, const struct gossip_peer_request *request,
+                      char text[REPLICA_PATH_MAX + 1], struct gossip_planner_place *ret_place);
+/* The `walk` and `view_bytes` of struct gossip_swarm_directory. */
+int peer_places_walk(void *context, const struct gossip_planner_walk *walk, size_t *reads);
+uint64_t peer_places_view_bytes(void *context, const struct replica_id *id);
 
 /* anchors.c: tells membership which nodes this one depends on. */
 void peer_anchors_update(struct gossip_peer *peer, uint64_t now_ms);

@@ -166,10 +166,14 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .content = request->content,
                                    .first = request->first,
                                    .count = was_read && request->count == 0 ? 1 : request->count,
-                                   .is_read = request->is_read,
                                    .is_exact = request->is_exact,
                                    .is_prefetch = request->is_prefetch,
                                    .token = request->token};
+    struct gossip_planner_place place;
+    char text[REPLICA_PATH_MAX + 1];
+
+    if (peer_places_find(peer, request, text, &place))
+        e.place = &place;
     if (!may_fetch(peer, request)) {
         gossip_update_answer(update, request->token, was_read ? 0 : REPLICA_E_ABSENT, NULL, false);
         return 0;

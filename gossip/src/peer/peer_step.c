@@ -17,6 +17,7 @@
 #include "replica/span.h"
 #include "retention/purge.h"
 #include "runtime/forward.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_trickle.h"
 #include "volume/quorum/admission/quorum_admission.h"
 #include "volume/replication/activity.h"
@@ -431,6 +432,8 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (rv == 0)
         rv = to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)
+        rv = planner_tree_advance(peer->swarm->planner, update);
+    if (rv == 0)
         view_edits_step(&peer->edits, event->time, update);
     if (rv == 0) {
         readers_tick(&peer->readers);
@@ -646,6 +649,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
         rv = finish_step(peer, event, update);
     lock_arbiter_take_answers(&peer->locks);
     bucket_call_take_answers(peer->bucket);
+    planner_tree_take_answers(peer->swarm->planner, update);
     gossip_rpc_end_step(&peer->rpc);
     gossip_member_call_receivers(peer->member, event->time.now_ms, update);
     if (update->renew && !peer->ended) {
@@ -666,5 +670,6 @@ int gossip_peer_step_applied(struct gossip_peer *peer, struct gossip_update *upd
 {
     retention_usage_trim_buffer(&peer->retention);
     const int rv = retention_orders_run(&peer->retention, update);
+    planner_tree_take_answers(peer->swarm->planner, update);
     return rv == 0 && update->failed ? REPLICA_E_NOMEM : rv;
 }

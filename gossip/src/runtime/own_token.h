@@ -8,7 +8,13 @@
 #define OWN_TOKEN_SHIFT 61
 
 /* The shell's tokens are counters, so they have owner 0. */
-enum own_token_owner { OWN_TOKEN_SHARED = 1, OWN_TOKEN_BUCKET = 2, OWN_TOKEN_SWARM = 4, OWN_TOKEN_LOCKS = 6 };
+enum own_token_owner {
+    OWN_TOKEN_SHARED = 1,
+    OWN_TOKEN_BUCKET = 2,
+    OWN_TOKEN_PLANNER = 3,
+    OWN_TOKEN_SWARM = 4,
+    OWN_TOKEN_LOCKS = 6
+};
 
 #define OWN_TOKEN(owner, number) ((uint64_t)(owner) << OWN_TOKEN_SHIFT | (number))
 

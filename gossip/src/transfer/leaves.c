@@ -1,6 +1,7 @@
 #include "transfer/leaves.h"
 
 #include "gossip/rpc.h"
+#include "transfer/planner.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -71,13 +72,20 @@ struct leaves_file *leaves_use_file(struct gossip_leaves *leaves, const struct r
     return file;
 }
 
+bool leaves_is_stored(const struct gossip_leaves *leaves, const struct leaves_file *file, uint64_t offset)
+{
+    const struct replica_piece chunk = {REPLICA_PIECE_CHUNK, (uint32_t)(offset / REPLICA_CHUNK_SIZE)};
+
+    return replica_contents_has(leaves->swarm->contents, &file->content, chunk);
+}
+
 bool leaves_fits_cache(const struct gossip_leaves *leaves, const struct leaves_file *file)
 {
     uint64_t bytes = leaves->scattered_bytes;
 
     if (file->pattern.fetched == 0)
         bytes += file->content.length;
-    return leaves->swarm->cache_bytes == 0 || bytes <= leaves->swarm->cache_bytes;
+    return planner_fits(leaves->swarm, bytes);
 }
 
 bool leaves_has_read_end(const struct gossip_leaves *leaves, const struct replica_id *volume,

@@ -1,9 +1,7 @@
 /* The inside of gossip/leaves.h.
  *
  *   leaves.c          the tables of files and parts, and their expiry
- *   leaves_pattern.c  which reads are scattered
- *   leaves_stride.c   which reads will follow
- *   leaves_read.c     local reads
+ *   leaves_read.c     local reads, for which the planner chooses leaves (planner_leaves.h)
  *   leaves_fetch.c    getting a part from a peer, a bucket or an origin
  *   leaves_bucket.c   downloading and proving the leaves of a volume's own bucket
  *   leaves_serve.c    the requests of peers
@@ -21,9 +19,8 @@
 #define GOSSIP_SRC_LEAVES_H
 
 #include "transfer/leaves_bucket.h"
-#include "transfer/leaves_pattern.h"
-#include "transfer/leaves_stride.h"
 #include "transfer/leaves_wire.h"
+#include "transfer/planner_leaves.h"
 #include "transfer/swarm.h"
 #include "transfer/swarm_bucket.h"
 
@@ -43,13 +40,10 @@ struct leaves_file {
     uint64_t used_ms;
 
     /* As a reader */
-    struct leaves_pattern pattern;
-    struct leaves_history history;
+    struct planner_leaves pattern;
     struct replica_list parts; /* the latest first */
     bool is_shared;            /* Other nodes have or need its chunks, or it has no leaf ids. */
     bool was_served;           /* Its last accepted read got its leaves. */
-    /* The chunks from the lowest miss to the highest, and the first that a shuffled epoch may still lack. */
-    uint32_t missed_first, missed_end, epoch_next;
 
     /* As a voter */
     uint64_t asked; /* leaves, by nodes that could cache the file */
@@ -129,7 +123,9 @@ struct leaves_file *leaves_find_file(const struct gossip_leaves *leaves, const s
 /* Finds or adds the file, and delays its expiry. NULL: there is no memory. */
 struct leaves_file *leaves_use_file(struct gossip_leaves *leaves, const struct replica_id *volume,
                                     const struct replica_content_id *content);
-/* As of struct leaves_situation. */
+/* Whether the store has the chunk with that byte. */
+bool leaves_is_stored(const struct gossip_leaves *leaves, const struct leaves_file *file, uint64_t offset);
+/* Whether the cache has space for this file, and for the others that are read by leaves. */
 bool leaves_fits_cache(const struct gossip_leaves *leaves, const struct leaves_file *file);
 
 struct leaves_part *leaves_find_part(const struct leaves_file *file, uint32_t leaf);

@@ -2,78 +2,19 @@
 #include "transfer/leaves.h"
 
 #include "replica/number.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_budget.h"
-#include "transfer/swarm_series.h"
 
 #include <assert.h>
 
-#define READ_MS     3000 /* It outlasts one silent peer. The swarm copes better with slow sources. */
-#define STORED_PART 4    /* A file of which the store has this part is completed in chunks. */
-/* A shuffled epoch has at most so many chunks on order, because the next miss waits behind them. */
-#define EPOCH_CHUNKS 32
-/* Only a file's latest parts count as neighbours: one for so many of its leaves, and at least RECENT_MIN.
- * With more of them, random reads would often seem close together. */
-#define RECENT_PART 32
-#define RECENT_MIN  32
+#define READ_MS 3000 /* It outlasts one silent peer. The swarm copes better with slow sources. */
 
 static uint32_t leaf_at(uint64_t offset)
 {
     return (uint32_t)(offset / REPLICA_LEAF_SIZE);
 }
 
-static bool is_stored(const struct gossip_leaves *leaves, const struct leaves_file *file, uint64_t offset)
-{
-    const struct replica_piece chunk = {REPLICA_PIECE_CHUNK, (uint32_t)(offset / REPLICA_CHUNK_SIZE)};
-
-    return replica_contents_has(leaves->swarm->contents, &file->content, chunk);
-}
-
 /* Starting */
-
-/* Counts the leaves in [first, end) that are in the latest `parts_max` parts. */
-static uint32_t count_held(const struct leaves_file *file, uint64_t first, uint64_t end, uint64_t parts_max)
-{
-    uint64_t n = 0;
-
-    REPLICA_LIST_EACH (const struct leaves_part, part, &file->parts, in_file) {
-        if (parts_max-- == 0)
-            break;
-        n += replica_excess(replica_min(end, part->range.first + part->range.count),
-                            replica_max(first, part->range.first));
-    }
-    return (uint32_t)n;
-}
-
-static bool needs_chunks(const struct gossip_leaves *leaves, const struct leaves_file *file)
-{
-    const struct gossip_swarm *swarm = leaves->swarm;
-    const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &file->content);
-
-    if (file->is_shared || leaves->reads.n == LEAVES_READS_MAX || leaves_is_paused(leaves, &file->volume))
-        return true;
-    if (fetch != NULL && swarm_fetch_whole(fetch))
-        return true;
-
-    const uint64_t stored = replica_contents_part(swarm->contents, &file->content).claimed;
-    return leaves_fits_cache(leaves, file) && stored >= file->content.length / STORED_PART;
-}
-
-static struct leaves_situation survey_file(const struct gossip_leaves *leaves, const struct leaves_file *file,
-                                           const struct gossip_leaves_read *read)
-{
-    const uint32_t first = leaf_at(read->offset), end = leaf_at(read->offset + read->n - 1) + 1;
-    const uint32_t own = count_held(file, first, end, UINT64_MAX);
-
-    const uint64_t recent = replica_max(leaf_at(file->content.length) / RECENT_PART, RECENT_MIN);
-    const uint32_t before = count_held(file, replica_excess(first, LEAVES_NEAR), first, recent);
-    const uint32_t after = count_held(file, end, end + LEAVES_NEAR, recent);
-
-    return (struct leaves_situation){.is_held = own == end - first && leaves->reads.n < LEAVES_READS_MAX,
-                                     .neighbours = before + after,
-                                     .follows_chunk = is_stored(leaves, file, read->offset - 1),
-                                     .fits = leaves_fits_cache(leaves, file),
-                                     .needs_chunks = needs_chunks(leaves, file)};
-}
 
 enum purpose { FOR_READ, FOR_PREFETCH };
 
@@ -119,62 +60,18 @@ static bool queue_parts(struct gossip_leaves *leaves, struct leaves_file *file, 
     return true;
 }
 
-static bool may_prefetch_more(const struct gossip_leaves *leaves, const struct leaves_file *file)
-{
-    const struct replica_list *parts = leaves->parts;
-
-    if (gossip_budget_credit(gossip_budget_of(leaves->swarm), &file->volume, &file->content) == 0)
-        return false;
-    if (parts[LEAVES_QUEUED].n + parts[LEAVES_ASKING].n + parts[LEAVES_DOWNLOADING].n >= LEAVES_PENDING_MAX)
-        return false;
-    return !leaves_fits_cache(leaves, file) ||
-           file->pattern.fetched < leaves_pattern_budget(file->content.length);
-}
-
 static void prefetch_stride(struct gossip_leaves *leaves, struct leaves_file *file,
-                            const struct gossip_leaves_read *read)
+                            const struct gossip_leaves_read *read, struct planner_stride stride)
 {
-    const struct leaves_stride stride = leaves_stride_follow(&file->history, read->offset);
-
-    for (uint32_t i = 1; i <= stride.ahead && may_prefetch_more(leaves, file); i++) {
+    for (uint32_t i = 1; i <= stride.ahead && planner_leaves_may_prefetch(leaves, file); i++) {
         const uint64_t offset = read->offset + i * stride.distance;
 
         if (offset + read->n > file->content.length)
             return;
-        if (!is_stored(leaves, file, offset) && !queue_parts(leaves, file, offset, read->n, FOR_PREFETCH))
+        if (!leaves_is_stored(leaves, file, offset) &&
+            !queue_parts(leaves, file, offset, read->n, FOR_PREFETCH))
             return;
     }
-}
-
-static void note_miss(struct leaves_file *file, uint64_t offset)
-{
-    const uint32_t chunk = (uint32_t)(offset / REPLICA_CHUNK_SIZE);
-
-    if (file->missed_end == 0 || chunk < file->missed_first)
-        file->missed_first = file->epoch_next = chunk;
-    if (chunk >= file->missed_end)
-        file->missed_end = chunk + 1;
-}
-
-/* In a shuffled epoch any chunk is as good a guess as another, so the first missing ones are prefetched.
- * Those that are still on their way are among them, and thus count against the credit. */
-static struct replica_range plan_epoch(const struct gossip_leaves *leaves, struct leaves_file *file)
-{
-    const struct gossip_budget *budget = gossip_budget_of(leaves->swarm);
-    const uint64_t credit = gossip_budget_credit(budget, &file->volume, &file->content);
-    uint64_t affordable = replica_min(credit / REPLICA_CHUNK_SIZE, EPOCH_CHUNKS);
-
-    assert(file->epoch_next <= file->missed_end);
-
-    while (file->epoch_next < file->missed_end &&
-           is_stored(leaves, file, file->epoch_next * REPLICA_CHUNK_SIZE))
-        file->epoch_next++;
-
-    uint32_t end = file->epoch_next;
-    for (; end < file->missed_end && affordable > 0; end++)
-        if (!is_stored(leaves, file, end * REPLICA_CHUNK_SIZE))
-            affordable--;
-    return (struct replica_range){file->epoch_next, end - file->epoch_next};
 }
 
 enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves,
@@ -199,18 +96,13 @@ enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves
     if (file == NULL)
         return GOSSIP_LEAVES_CHUNKS;
 
-    const struct leaves_situation situation = survey_file(leaves, file, read);
-    const enum gossip_leaves_verdict verdict = leaves_pattern_judge(&file->pattern, read, &situation);
-
-    note_miss(file, read->offset);
-    if (verdict == GOSSIP_LEAVES_SHUFFLED && read->may_prefetch)
-        read->ahead = plan_epoch(leaves, file);
+    struct planner_stride stride;
+    const enum gossip_leaves_verdict verdict = planner_leaves_judge(leaves, file, read, &stride);
     if (verdict != GOSSIP_LEAVES_ACCEPTED)
         return verdict;
 
-    if (queue_parts(leaves, file, read->offset, read->n, FOR_READ) && read->may_prefetch &&
-        !situation.needs_chunks)
-        prefetch_stride(leaves, file, read);
+    if (queue_parts(leaves, file, read->offset, read->n, FOR_READ) && read->may_prefetch)
+        prefetch_stride(leaves, file, read, stride);
 
     read->due_ms = now_ms + READ_MS;
     replica_list_append(&leaves->reads, &read->link);
@@ -286,7 +178,7 @@ static bool deliver_one(struct gossip_leaves *leaves)
         replica_list_remove(&leaves->reads, &read->link);
         note_outcome(leaves, read, rv);
         if (rv == 0) {
-            swarm_series_note_leaves(leaves->swarm, &read->content, read->n);
+            planner_series_note_leaves(leaves->swarm->planner, &read->content, read->n);
             read->done(read, leaves->joined.data);
         } else {
             leaves->status.fallbacks++;

@@ -35,7 +35,7 @@ static bool exhausts_budget(struct gossip_leaves *leaves, const struct replica_i
     file->asked += question->range.count;
 
     return file->has_several_askers &&
-           file->asked * entry->configuration.voters_n > leaves_pattern_budget(file->content.length);
+           file->asked * entry->configuration.voters_n > planner_leaves_budget(file->content.length);
 }
 
 /* Names nodes in the asker's zone that have fetched chunks of the content. */

@@ -2,10 +2,10 @@
 #include "transfer/swarm.h"
 #include "transfer/swarm_import.h"
 #include "transfer/swarm_recent.h"
-#include "transfer/swarm_series.h"
 
 #include "replica/error.h"
 #include "transfer/leaves.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_budget.h"
 #include "transfer/swarm_buffer.h"
 
@@ -33,8 +33,11 @@ int gossip_swarm_new(const struct gossip_swarm_options *options, struct replica_
     struct gossip_swarm *swarm = calloc(1, sizeof *swarm);
     if (swarm == NULL)
         return REPLICA_E_NOMEM;
-    swarm->budget = swarm_budget_new(swarm, seed);
+    swarm->planner = planner_new(swarm);
+    if (swarm->planner != NULL)
+        swarm->budget = swarm_budget_new(swarm, seed);
     if (swarm->budget == NULL) {
+        planner_destroy(&swarm->planner);
         free(swarm);
         return REPLICA_E_NOMEM;
     }
@@ -59,7 +62,7 @@ void gossip_swarm_destroy(struct gossip_swarm **swarm)
         swarm_fetch_destroy(*swarm, fetch);
     leaves_destroy(&(*swarm)->leaves);
     swarm_recent_close(*swarm);
-    swarm_series_close(*swarm);
+    planner_destroy(&(*swarm)->planner);
     swarm_budget_destroy(&(*swarm)->budget);
     swarm_news_close(*swarm);
     swarm_import_close(*swarm);
@@ -94,8 +97,7 @@ static int dispatch(struct gossip_swarm *swarm, const struct gossip_swarm_event 
     case GOSSIP_SWARM_EVENT_WANT_RANGE:
     case GOSSIP_SWARM_EVENT_WAS_READ:
         swarm_fetch_on_want(swarm, event, update);
-        if (event->is_read)
-            swarm_series_note_miss(swarm, event);
+        planner_note_want(swarm->planner, event);
         return 0;
     case GOSSIP_SWARM_EVENT_UNWANT:
         swarm_fetch_on_unwant(swarm, event, update);
@@ -158,7 +160,7 @@ void swarm_begin_step(struct gossip_swarm *swarm, struct gossip_time time, struc
 int swarm_end_step(struct gossip_swarm *swarm, enum gossip_swarm_event_kind kind)
 {
     struct gossip_update *update = swarm->update;
-    swarm_series_pump(swarm);
+    planner_series_pump(swarm->planner);
     swarm_arrival_scan_some(swarm, update);
     swarm_deadline_tick(swarm, update);
     swarm_holder_search_due(swarm, update);

@@ -340,7 +340,8 @@ struct swarm_large {
     uint32_t scale;
     struct swarm_waiter *prefetch; /* It wants the whole content for a series; NULL: none does. */
     uint32_t position;             /* in that series, from 1 on */
-    bool is_read_all_over;         /* a reader reads it out of order, and gets all of it */
+    bool is_read_at_random;        /* The planner expects a reader to need all of it, in any order, … */
+    bool is_read_all_over;         /* … and it is fetched whole for that reader. */
     bool has_reader;               /* a reader has been followed; exact wants are not */
     bool began_at_end;       /* Its last chunk was read first, as the footer of a Parquet or zip file is. */
     uint32_t last_read;      /* the chunk that any reader read, or waited for, last */
@@ -489,13 +490,6 @@ struct swarm_lag {
     bool slow;         /* late_n has been at LATE_MAX, and not at 0 since */
 };
 
-/* Recent jumps back by readers of one volume (swarm_reader.c). */
-struct swarm_jumps {
-    uint16_t volume;
-    uint32_t n;
-    uint64_t until_ms;
-};
-
 struct gossip_swarm {
     struct gossip_swarm_options options;
     struct gossip_swarm_directory directory;
@@ -527,8 +521,6 @@ struct gossip_swarm {
     bool is_job_shared;                         /* Since then, several of them have been fetched at once. */
     bool answers_batch;                         /* The event of this step is a BATCH. */
     struct replica_list batches, pools, untold; /* peers */
-    struct replica_list series;                 /* swarm_series.h */
-    uint64_t unlisted_until_ms;                 /* A directory could not be listed, so none is until then. */
 
     /* Of the requests for chunks in this zone, smoothed (swarm_slow.h); 0: not known. */
     uint32_t answer_ms;
@@ -538,7 +530,7 @@ struct gossip_swarm {
     uint64_t prefetched_ms; /* when a piece of a prefetched content last arrived */
     uint64_t round_at_ms;   /* when the contents of a shared job tell their news */
     struct swarm_lag lag;
-    struct swarm_jumps jumps;
+    struct planner *planner;
     struct gossip_budget *budget;
     struct swarm_pace taking[2];               /* runs asked for in turns: of this zone, of others */
     struct replica_list dirty, active, unused; /* peers */
@@ -618,7 +610,7 @@ void swarm_fetch_destroy(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 bool swarm_fetch_destroy_unwanted(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
                                   struct gossip_update *update); /* true: it is gone */
 
-/* swarm_reader.c: what is prefetched for readers */
+/* swarm_reader.c: the readers of a content */
 /* A reader waits for that chunk, or has read it. */
 void swarm_reader_follow(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t chunk, bool waits);
 bool swarm_reader_is_in_order(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
@@ -630,10 +622,6 @@ bool swarm_reader_has_company(const struct swarm_fetch *fetch);
 bool swarm_reader_is_particular(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The reader leaves it to complete holders which chunks they give next. */
 bool swarm_reader_defers(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
-/* The end of the prefetch window, which begins at read_at; 0: nobody reads in order. */
-uint32_t swarm_reader_ahead_to(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
-/* The whole window is here, so nothing is fetched until the reader goes on. */
-bool swarm_reader_is_ahead(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 
 /* swarm_arrival.c: what is here of it */
 void swarm_arrival_scan_some(struct gossip_swarm *swarm, struct gossip_update *update);

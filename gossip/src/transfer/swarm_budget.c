@@ -5,6 +5,7 @@
 #include "transfer/swarm_budget.h"
 
 #include "replica/number.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_import.h"
 
 #include <assert.h>
@@ -373,7 +374,7 @@ static bool is_prefetched(const struct swarm_fetch *fetch, uint32_t chunk)
 static void earn_for_awaited(const struct gossip_budget *budget, struct account *account,
                              const struct swarm_fetch *fetch)
 {
-    if (swarm_reader_ahead_to(budget->swarm, fetch) > fetch->large->read_at + 1)
+    if (planner_window_end(budget->swarm, fetch) > fetch->large->read_at + 1)
         earn(budget, account, gain_of_read(account, REPLICA_CHUNK_SIZE));
     else
         earn(budget, account, gain_of_miss(account, REPLICA_CHUNK_SIZE));

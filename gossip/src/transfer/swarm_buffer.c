@@ -4,6 +4,7 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "runtime/own_token.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_import_job.h"
 
 #define RUN_SHARE 16 /* One run takes at most this part of the buffer. */
@@ -64,7 +65,7 @@ static uint64_t count_in_flight(const struct gossip_swarm *swarm)
 static bool is_read_soon(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t chunk)
 {
     return swarm_space_is_demanded(fetch, chunk) ||
-           (chunk >= fetch->large->read_at && chunk < swarm_reader_ahead_to(swarm, fetch));
+           (chunk >= fetch->large->read_at && chunk < planner_window_end(swarm, fetch));
 }
 
 /* The content is then read like one that is larger than the cache. The next check of the fetch removes the waiter. */

@@ -1,4 +1,5 @@
 /* What must hold between steps, for tests and the simulator. */
+#include "transfer/planner.h"
 #include "transfer/swarm.h"
 
 #include <assert.h>
@@ -134,6 +135,7 @@ void swarm_check_invariants(const struct gossip_swarm *swarm)
         count_of_peer(peer, &passing);
     }
     check_passing(swarm, passing);
+    planner_check_invariants(swarm->planner);
     assert(bytes == swarm->credit_used);
     assert(bytes <= swarm->options.credit_bytes || swarm->credit_used <= REPLICA_CHUNK_SIZE);
     assert(swarm->uploading_n <= swarm->slot_parts);

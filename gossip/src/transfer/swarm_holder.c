@@ -1,6 +1,7 @@
 /* Who may have a content, and what they have of it. */
 #include "transfer/swarm_holder.h"
 
+#include "transfer/planner.h"
 #include "transfer/swarm_import.h"
 
 #include "gossip/rpc.h"
@@ -684,8 +685,8 @@ static void look_again(struct gossip_swarm *swarm, struct swarm_fetch *fetch, st
         swarm_holder_look_later(swarm, fetch);
         return;
     }
-    if (swarm_reader_is_ahead(swarm, fetch)) {
-        if (swarm_reader_ahead_to(swarm, fetch) >= large->read_at + SWARM_AHEAD_FACTOR)
+    if (planner_window_is_filled(swarm, fetch)) {
+        if (planner_window_end(swarm, fetch) >= large->read_at + SWARM_AHEAD_FACTOR)
             large->slow_until_ms = swarm->now_ms + SWARM_READER_MS;
         swarm_holder_look_later(swarm, fetch);
         return;

@@ -6,6 +6,7 @@
 #include "transfer/swarm_import_job.h"
 
 #include "replica/number.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_bases.h"
 #include "transfer/swarm_buffer.h"
 #include "transfer/swarm_slow.h"
@@ -210,7 +211,7 @@ static void add_candidates(struct plan *plan)
 {
     const struct swarm_fetch *fetch = plan->fetch;
     const struct swarm_large *large = fetch->large;
-    uint32_t ahead_to = swarm_reader_ahead_to(plan->swarm, fetch);
+    uint32_t ahead_to = planner_window_end(plan->swarm, fetch);
     const uint32_t pages_end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
     plan->request.units_n = 0;
     REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)

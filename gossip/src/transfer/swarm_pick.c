@@ -8,6 +8,7 @@
 #include "replica/error.h"
 #include "replica/span.h"
 
+#include "transfer/planner.h"
 #include "transfer/swarm_bases.h"
 #include "transfer/swarm_buffer.h"
 #include "transfer/swarm_origin.h"
@@ -204,7 +205,7 @@ static bool extend_span(struct span *span, uint32_t low, uint32_t end, bool span
 static bool find_span(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t from,
                       struct span *ret_span)
 {
-    const uint32_t read_at = fetch->large->read_at, ahead_to = swarm_reader_ahead_to(swarm, fetch);
+    const uint32_t read_at = fetch->large->read_at, ahead_to = planner_window_end(swarm, fetch);
     const uint64_t patience_ms = (uint64_t)SWARM_PATIENCE * swarm->taking[swarm->taking[0].ms == 0].ms;
     struct span span = {.low = UINT32_MAX};
     const bool is_whole = swarm_fetch_whole(fetch);

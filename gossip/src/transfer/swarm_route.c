@@ -7,6 +7,7 @@
  *   through the group ──the source refuses, times out, dies, or loads the content itself──▸ direct
  *
  * Invariant: while routes are active, voters are asked only for the wanted chunks of direct routes. */
+#include "transfer/planner.h"
 #include "transfer/swarm.h"
 
 #include "replica/error.h"
@@ -215,7 +216,7 @@ static void want(struct gossip_swarm *swarm, struct swarm_fetch *fetch, uint32_t
 static void want_all(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     const struct swarm_large *large = fetch->large;
-    const uint32_t ahead_to = swarm_reader_ahead_to(swarm, fetch),
+    const uint32_t ahead_to = planner_window_end(swarm, fetch),
                    pages_end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
     REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         if (waiter->range)

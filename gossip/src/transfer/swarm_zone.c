@@ -9,6 +9,7 @@
  * A receiver with a slow link would hold up its zone, and others that wait for what comes to it first. Holders tell with each
  * turn how long a chunk usually takes; who waits much longer says that he takes no part, as if he had stopped, and the next best
  * bring the content in. */
+#include "transfer/planner.h"
 #include "transfer/swarm.h"
 
 #include <assert.h>
@@ -274,7 +275,7 @@ static bool share_is_done(const struct gossip_swarm *swarm, const struct swarm_f
     uint32_t low = large->page_low * REPLICA_PAGE_CHUNKS, end = swarm_pages_end(large) * REPLICA_PAGE_CHUNKS;
     if (!swarm_fetch_whole(fetch)) {
         low = large->read_at;
-        end = swarm_reader_ahead_to(swarm, fetch);
+        end = planner_window_end(swarm, fetch);
         if (end <= low)
             end = low + 1;
     }

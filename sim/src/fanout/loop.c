@@ -6,7 +6,10 @@
 #include "replica/error.h"
 
 #include <assert.h>
+#include <stdio.h>
 #include <string.h>
+
+#define NAME_SIZE 24 /* for any number */
 
 /* The swarm's directory: there is one volume, the seed is its voter, and every node may read it. */
 
@@ -48,17 +51,29 @@ static uint64_t zone(void *context, const struct replica_id *store)
     return fan->nodes[number_of(store)].zone;
 }
 
-/* All files are shards in one directory. */
-static size_t siblings(void *context, const struct replica_id *volume,
-                       const struct replica_content_id *content, struct gossip_swarm_sibling *ret, size_t max)
+/* All files are shards in the root directory. Their names have one length, and so are in order. */
+static struct replica_path name_file(size_t file, char text[NAME_SIZE])
+{
+    return (struct replica_path){text, (size_t)snprintf(text, NAME_SIZE, "%05zu", file)};
+}
+
+static int walk_shards(void *context, const struct gossip_planner_walk *walk, size_t *reads)
 {
     const struct fan *fan = context;
-    size_t n = 0;
-    (void)volume;
-    for (size_t i = store_file_number(content) < max ? 0 : store_file_number(content);
-         i < fan->options->files && n < max; i++)
-        ret[n++] = (struct gossip_swarm_sibling){.content = fan->contents[i]};
-    return n;
+    char text[NAME_SIZE];
+    int rv = 0;
+    (void)reads;
+
+    for (size_t file = 0; file < fan->options->files && rv == 0; file++) {
+        const struct replica_path path = name_file(file, text);
+        const struct replica_entry entry = {
+            .kind = REPLICA_KIND_FILE,
+            .blob = {.kind = REPLICA_BLOB_CONTENT, .content = fan->contents[file]}};
+
+        if (replica_bytes_compare(path.text, path.size, walk->first.text, walk->first.size) >= 0)
+            rv = walk->visit(walk->context, path, &entry);
+    }
+    return rv;
 }
 
 void loop_init(struct fan *fan, uint32_t node)
@@ -69,7 +84,7 @@ void loop_init(struct fan *fan, uint32_t node)
                                                .may_read = may_read,
                                                .belongs = belongs,
                                                .zone = zone,
-                                               .siblings = siblings};
+                                               .walk = walk_shards};
     for (int i = 0; i < 4; i++)
         self->id.bytes[i] = (uint8_t)(node >> (24 - 8 * i));
     self->principal =
@@ -213,7 +228,6 @@ static void make_event(const struct fan *fan, const struct happening *happening,
         event->first = happening->piece.index;
         event->count = happening->following + 1;
         event->token = happening->token;
-        event->is_read = happening->kind == HAPPENING_WANT_RANGE;
         break;
     case HAPPENING_STORED:
         event->kind = GOSSIP_SWARM_EVENT_WRITTEN;
@@ -256,7 +270,14 @@ void loop_handle(struct fan *fan, const struct happening *happening)
         step_while_again(fan, happening->node);
     } else if (!self->dead) {
         struct gossip_swarm_event event = {0};
+        char text[NAME_SIZE];
+        struct gossip_planner_place place = {.view = {{1}}};
+
         make_event(fan, happening, &event);
+        if (happening->kind == HAPPENING_WANT_RANGE && event.content.length > GOSSIP_SWARM_SMALL_MAX) {
+            place.path = name_file(happening->file, text);
+            event.place = &place;
+        }
         step_once(fan, happening->node, &event);
         step_while_again(fan, happening->node);
         if (happening->kind == HAPPENING_PIECE && self->reader.extents == NULL &&

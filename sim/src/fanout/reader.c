@@ -3,7 +3,7 @@
  * missing chunk, and WAS_READ for a batch of chunks that were present. */
 #include "fanout/inside.h"
 #include "gossip/budget.h"
-#include "transfer/swarm_series.h"
+#include "transfer/planner.h"
 
 /* As in node/src/fs/files/file_ahead.c. */
 #define REPORT_CHUNKS 16
@@ -93,7 +93,7 @@ static void note_read(struct fan *fan, uint32_t node, uint16_t number)
         .content = file->id, .offset = reader->cursor * REPLICA_CHUNK_SIZE, .n = 1};
 
     gossip_budget_note_read(gossip_budget_of(fan->nodes[node].swarm), &read);
-    swarm_series_note_read(fan->nodes[node].swarm, &file->id, REPLICA_CHUNK_SIZE, now_ms);
+    planner_series_note_read(fan->nodes[node].swarm->planner, &file->id, REPLICA_CHUNK_SIZE, now_ms);
     if (file->present == file->chunks && file->buffered_n == 0)
         return;
     if (reader->cursor != state->read_to)

@@ -173,6 +173,7 @@ static int fetch(struct world_origin_job *job, struct replica_view *view)
 {
     const int rv = origin_look_up(job->origin, view, job->key, &job->version, &job->content);
     const uint32_t chunks = replica_merkle_chunks(job->version.size);
+    const char *path = WORLD_ORIGIN_KEY[job->key];
     if (chunks == 0)
         return end_read(job, rv == 0 && job->version.etag == 0 ? REPLICA_E_NOTFOUND : rv);
     job->chunk %= chunks;
@@ -182,7 +183,7 @@ static int fetch(struct world_origin_job *job, struct replica_view *view)
                                             .content = job->content,
                                             .first = job->chunk,
                                             .count = job->chunk == 0 ? 0 : chunks - job->chunk,
-                                            .is_read = true},
+                                            .read.path = {path, strlen(path)}},
                check_bytes);
 }
 

@@ -157,14 +157,19 @@ static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct go
     return rv == 0 ? REPLICA_E_AGAIN : rv;
 }
 
-static size_t siblings(void *context, const struct replica_id *volume,
-                       const struct replica_content_id *content, struct gossip_swarm_sibling *ret, size_t max)
+static int walk_files(void *context, const struct gossip_planner_walk *walk, size_t *reads)
 {
     const struct swarm_net *net = ((const struct context *)context)->net;
-    (void)volume, (void)content, (void)max;
-    for (size_t i = 0; i < net->siblings_n; i++)
-        ret[i] = net->siblings[i];
-    return net->siblings_n;
+    int rv = 0;
+    (void)reads;
+
+    for (const struct swarm_net_file *file = net->files; file < net->files + net->files_n && rv == 0;
+         file++) {
+        const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
+                                            .blob = {.kind = REPLICA_BLOB_CONTENT, .content = file->content}};
+        rv = walk->visit(walk->context, (struct replica_path){file->name, strlen(file->name)}, &entry);
+    }
+    return rv;
 }
 
 static bool may_prefetch(void *context, const struct replica_id *volume,
@@ -187,7 +192,7 @@ void swarm_net_restart(struct swarm_net *net, size_t node, const struct gossip_s
                                                .belongs = belongs,
                                                .needed = needed,
                                                .make_space = make_space,
-                                               .siblings = siblings,
+                                               .walk = walk_files,
                                                .may_prefetch = may_prefetch,
                                                .zone = zone};
     contexts[node] = (struct context){net, node};

@@ -48,6 +48,11 @@ struct swarm_net_node {
     size_t answers, progress;
 };
 
+struct swarm_net_file {
+    const char *name;
+    struct replica_content_id content;
+};
+
 struct swarm_packet;
 
 struct swarm_net {
@@ -61,8 +66,8 @@ struct swarm_net {
     struct replica_id volume;
     size_t voters[SWARM_NODES_MAX]; /* what every directory names */
     size_t voters_n;
-    const struct gossip_swarm_sibling *siblings; /* all contents that are read; borrowed */
-    size_t siblings_n;
+    const struct swarm_net_file *files; /* of the root directory, in the order of their names; borrowed */
+    size_t files_n;
     struct replica_content_id purged;
     unsigned loss_percent; /* of messages and of bytes */
     struct gossip_random random;

@@ -210,7 +210,7 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
 {
     struct node_open_request *open = malloc(sizeof *open);
     const size_t conditions_n = request->conditions == NULL ? 0 : request->conditions->size;
-    struct node_queued_request *queued = malloc(sizeof *queued + conditions_n);
+    struct node_queued_request *queued = malloc(sizeof *queued + conditions_n + request->read.path.size);
     uint64_t token = ++node->next_token;
     assert(node_loop_is_here(node->loop));
     assert(answer != NULL);
@@ -238,6 +238,9 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
     if (conditions_n > 0)
         memcpy(queued->condition_bytes, request->conditions->data, conditions_n);
     queued->request.conditions = conditions_n > 0 ? &queued->conditions : NULL;
+    if (request->read.path.size > 0)
+        queued->request.read.path.text =
+            memcpy(queued->condition_bytes + conditions_n, request->read.path.text, request->read.path.size);
     queued->request.token = token;
     queued->request.control.token = token;
     if (commits(request->kind))

@@ -8,7 +8,6 @@
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/number.h"
-#include "replica/origin.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,10 +18,6 @@
 #define WEIGHT_MIN ((uint64_t)16 << 10)
 #define WEIGHT_MAX ((uint64_t)2 << 20)
 #define WINDOW_MAX (16 * WEIGHT_MAX)
-/* A prefetching queue begins with this window, and adapts it as LEDBAT does (RFC 6817): the window grows while requests
- * take at most QUEUEING_MS longer than the fastest one did, and shrinks otherwise. */
-#define WINDOW_MIN  ((uint64_t)256 << 10)
-#define QUEUEING_MS 25
 
 /* An attempt that fails sooner has waited for no peer, and would fail again at once. */
 #define ATTEMPT_MS_MIN 1000
@@ -48,9 +43,8 @@ struct node_fetch_queue {
     struct node_fetch_queue_options options;
     struct node_fetch_queue_status status;
     struct replica_list requests;
-    uint64_t weight, window;
+    uint64_t weight;
     bool is_full;
-    uint64_t fastest_ms;
     uint64_t progress_ms;     /* when a content was last added, or made progress */
     struct node_timer *timer; /* NULL until a request has to wait for an origin's pause */
 };
@@ -58,19 +52,6 @@ struct node_fetch_queue {
 static uint64_t weight_of(const struct request *request)
 {
     return replica_clamp(request->content.length, WEIGHT_MIN, WEIGHT_MAX);
-}
-
-/* The latency of an origin varies by more than QUEUEING_MS without any queue, and a read that misses overtakes its downloads. */
-static void adapt_window(struct node_fetch_queue *queue, const struct request *request)
-{
-    const uint64_t took_ms = queue->progress_ms - request->asked_ms;
-    const uint64_t weight = replica_clamp(weight_of(request), 0, queue->window);
-    if (took_ms < queue->fastest_ms)
-        queue->fastest_ms = took_ms;
-    if (took_ms > queue->fastest_ms + QUEUEING_MS && !replica_contents_origin_is(&request->content))
-        queue->window = replica_clamp(queue->window - weight / 2, WINDOW_MIN, WINDOW_MAX);
-    else if (queue->is_full)
-        queue->window = replica_clamp(queue->window + weight, WINDOW_MIN, WINDOW_MAX);
 }
 
 static void finish(struct request *request, int code, const uint8_t *reason, size_t reason_n)
@@ -86,7 +67,7 @@ static void finish(struct request *request, int code, const uint8_t *reason, siz
     queue->status.in_flight--;
     queue->status.present_bytes -= request->present_bytes;
     queue->weight -= weight_of(request);
-    if (queue->weight <= queue->window / 4 * 3)
+    if (queue->weight <= WINDOW_MAX / 4 * 3)
         queue->is_full = false;
     queue->options.done(queue->options.context, &result);
     free(request);
@@ -94,8 +75,7 @@ static void finish(struct request *request, int code, const uint8_t *reason, siz
 
 static bool awaits_origin(const struct node_fetch_queue *queue)
 {
-    return !queue->options.is_prefetch &&
-           gossip_origin_pause_applies(node_get_peer(queue->node), &queue->options.volume, node_now_ms());
+    return gossip_origin_pause_applies(node_get_peer(queue->node), &queue->options.volume, node_now_ms());
 }
 
 static bool has_timed_out(const struct node_fetch_queue *queue)
@@ -193,8 +173,6 @@ static void on_answer(void *context, int code, const uint8_t *result, size_t n, 
         queue->progress_ms = node_now_ms();
         if (n > 0)
             count_received(request, progress.received_bytes);
-        if (queue->options.is_prefetch && request->received_bytes > 0)
-            adapt_window(queue, request);
         finish(request, 0, NULL, 0);
     }
 }
@@ -205,7 +183,6 @@ static void ask(struct request *request)
     const struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH,
                                               .volume = queue->options.volume,
                                               .content = request->content,
-                                              .is_prefetch = queue->options.is_prefetch,
                                               .is_warm = queue->options.is_warm};
     request->asked_ms = node_now_ms();
     request->received_bytes = 0;
@@ -224,7 +201,7 @@ int node_fetch_queue_add(struct node_fetch_queue *queue, const struct replica_co
     replica_list_prepend(&queue->requests, &request->link);
     queue->status.in_flight++;
     queue->weight += weight_of(request);
-    queue->is_full = queue->is_full || queue->weight >= queue->window;
+    queue->is_full = queue->is_full || queue->weight >= WINDOW_MAX;
     ask(request);
     queue->progress_ms = request->asked_ms;
     return 0;
@@ -246,10 +223,7 @@ int node_fetch_queue_new(struct node *node, const struct node_fetch_queue_option
     struct node_fetch_queue *queue = malloc(sizeof *queue);
     if (queue == NULL)
         return REPLICA_E_NOMEM;
-    *queue = (struct node_fetch_queue){.node = node,
-                                       .options = *options,
-                                       .window = options->is_prefetch ? WINDOW_MIN : WINDOW_MAX,
-                                       .fastest_ms = UINT64_MAX};
+    *queue = (struct node_fetch_queue){.node = node, .options = *options};
     *ret_queue = queue;
     return 0;
 }

@@ -1,9 +1,8 @@
-/* fetch_queue: fetches many whole contents of one volume, with a bounded window of requests in flight. `warm`, `pin`,
- * fs.fetch and the directory prefetcher each feed a queue of their own.
+/* fetch_queue: fetches many whole contents of one volume, with a bounded window of requests in flight. `warm`, `pin`
+ * and fs.fetch each feed a queue of their own.
  *
  * The window is counted in bytes, so it holds thousands of small contents, whose requests then share messages, or a few
- * large ones. The window of a prefetching queue also shrinks when requests begin to wait, because a read that misses
- * would wait behind them at the peer.
+ * large ones.
  *
  * Loop only. */
 #ifndef NODE_FETCH_QUEUE_H
@@ -26,7 +25,6 @@ struct node_fetch_result {
 
 struct node_fetch_queue_options {
     struct replica_id volume;
-    bool is_prefetch; /* Nobody waits for the contents. */
     bool is_warm;     /* The user has asked for the contents to be cached. */
     /* Unreachable peers are tried again until no content has made progress for this time. 0: they are tried once. */
     uint32_t timeout_ms;

@@ -18,9 +18,9 @@
 
 #include "daemon/shell/node.h"
 #include "daemon/shell/node_disk_wait.h"
+#include "fs/files/distant.h"
 #include "fs/files/file_name.h"
 #include "fs/files/file_scattered.h"
-#include "fs/files/prefetch.h"
 #include "gossip/answer.h"
 #include "gossip/leaves.h"
 #include "gossip/origin_pause.h"
@@ -375,6 +375,11 @@ static bool find_missing(const struct node_file_fetch *fetch, uint32_t *first, u
     return true;
 }
 
+static bool may_prefetch(const struct node_file_fetch *fetch)
+{
+    return !node_get_config(fetch->file->files->node)->no_prefetch;
+}
+
 static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32_t count)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH,
@@ -382,11 +387,19 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
                                           .content = fetch->content,
                                           .first = first,
                                           .count = count,
-                                          .is_read = fetch->fetching->is_read &&
-                                                     fetch->version->source == FILE_CONTENT &&
-                                                     fetch->file->files->prefetch != NULL,
                                           .is_exact = fetch->fetching->is_exact};
+    struct node_file_place place;
     assert(fetch->token == 0); /* one request at a time */
+
+    if (fetch->fetching->locate != NULL && fetch->version->source == FILE_CONTENT && may_prefetch(fetch)) {
+        fetch->fetching->locate(fetch->fetching, &place);
+        request.view = place.view;
+        request.read.path = place.path;
+        if (fetch->fetching->offset == 0 && fetch->content.length > GOSSIP_SWARM_SMALL_MAX)
+            request.is_distant =
+                node_distant_connect(fetch->file->files->node, &request.volume, &fetch->content);
+    }
+
     fetch->state = FETCH_ASKING;
     wake(fetch->file->files, node_now_ms() + LOOK_MS);
     fetch->token = node_request(fetch->file->files->node, &request, on_answer, fetch);
@@ -447,7 +460,7 @@ static void ask_for_leaves(struct node_file_fetch *fetch, uint32_t first, uint32
                                     .content = fetch->content,
                                     .offset = fetching->offset,
                                     .n = replica_min(fetching->n, fetch->content.length - fetching->offset),
-                                    .may_prefetch = fetch->file->files->prefetch != NULL,
+                                    .may_prefetch = may_prefetch(fetch),
                                     .may_decline = fetch->scattered->may_decline,
                                     .done = on_leaves,
                                     .context = fetch};

@@ -3,10 +3,12 @@
 #include "fs/files/file_name.h"
 #include "fs/files/file_source.h"
 #include "fs/files/files_internal.h"
-#include "fs/files/prefetch.h"
+#include "gossip/budget.h"
+#include "gossip/planner.h"
 #include "platform/process/log.h"
 #include "replica/contents_buffer.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <stdlib.h>
 
@@ -28,6 +30,17 @@ struct shard {
     struct replica_content_id content;
     uint64_t request, model_bytes;
 };
+
+static struct gossip_budget *prefetch_budget(struct node *node)
+{
+    return gossip_budget_of(gossip_peer_swarm(node_get_peer(node)));
+}
+
+/* The planner would take a size of 0 as unlimited. */
+static uint64_t prefetch_capacity(struct node *node)
+{
+    return gossip_planner_capacity(replica_max(node_space_measure(node).limit, 1));
+}
 
 static bool is_disk_slow(const struct node_files *files, uint64_t model_bytes)
 {
@@ -58,7 +71,7 @@ static void prefetch_shard(struct node_file *file, const struct replica_content_
     struct node_files *files = file->files;
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_FETCH, .volume = file->origin.volume, .content = *content, .is_prefetch = true};
-    if (files->prefetch == NULL || files->shards.n == AHEAD_MAX ||
+    if (node_get_config(files->node)->no_prefetch || files->shards.n == AHEAD_MAX ||
         gossip_budget_credit(prefetch_budget(files->node), &request.volume, content) == 0 ||
         replica_contents_state(files->contents, content) >= REPLICA_CONTENTS_FILLED)
         return;

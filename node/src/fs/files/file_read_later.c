@@ -85,6 +85,12 @@ static bool is_abandoned(struct node_file_fetching *fetching)
     return reading->is_abandoned != NULL && reading->is_abandoned(reading);
 }
 
+static void locate_reading(struct node_file_fetching *fetching, struct node_file_place *ret_place)
+{
+    struct node_file_reading *reading = ((struct later *)fetching->context)->reading;
+    reading->locate(reading, ret_place);
+}
+
 static void start_reading(struct node_file_reading *reading, struct node_file_scattered *scattered)
 {
     struct node_file *file = reading->file;
@@ -99,14 +105,13 @@ static void start_reading(struct node_file_reading *reading, struct node_file_sc
     later->fetching = (struct node_file_fetching){.file = file,
                                                   .offset = reading->offset,
                                                   .n = reading->n,
-                                                  .is_read = true,
+                                                  .locate = reading->locate != NULL ? locate_reading : NULL,
                                                   .keeps = true,
                                                   .timeout_ms = reading->timeout_ms,
                                                   .done = fetched,
                                                   .is_abandoned = is_abandoned,
                                                   .context = later};
     node_file_fetch_scattered(&later->fetching, scattered);
-    node_files_note_miss(file, reading->offset);
 }
 
 static void read_on_loop(void *reading)

@@ -2,7 +2,6 @@
 #include "fs/files/files_internal.h"
 
 #include "daemon/shell/node.h"
-#include "fs/files/prefetch.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 
@@ -226,15 +225,6 @@ void node_files_refresh(struct node_files *files, struct replica_entry *entry)
         entry->mtime_ns = mtime_ns;
 }
 
-void node_files_note_miss(struct node_file *file, uint64_t offset)
-{
-    struct file_version *version = files_version(file);
-    if (version->source == FILE_CONTENT && file->files->prefetch != NULL)
-        prefetch_note_miss(file->files->prefetch, &file->origin.volume,
-                           replica_contents_reader_id(version->reader), offset);
-    files_version_release(version);
-}
-
 /* Smaller files count whole, which saves a lookup for each of them. */
 static bool may_have_holes(uint64_t size)
 {
@@ -284,8 +274,6 @@ int node_files_new(struct node *node, struct node_files **ret_files)
         file_lease_attach(files, true);
         rv = node_loop_timer_new(files->loop, file_fetch_look, files, &files->timer);
     }
-    if (rv == 0 && !node_get_config(node)->no_prefetch)
-        rv = prefetch_new(node, &files->prefetch);
     if (rv == 0)
         rv = file_backlog_start(files);
     if (rv == 0)
@@ -302,7 +290,6 @@ void node_files_destroy(struct node_files **files)
         return;
     file_lease_attach(gone, false);
     file_backlog_stop(gone);
-    prefetch_destroy(&gone->prefetch);
     file_begin_close(gone);
     file_fetch_close(gone);
     file_preload_close(gone);

@@ -82,6 +82,13 @@ typedef void node_file_send_fn(void *context, const void *data, size_t n);
 bool node_file_read_mapped(struct node_file *file, size_t n, uint64_t offset, node_file_send_fn *send,
                            void *context);
 
+/* Where a program reads a file. The planner prefetches its neighbours there (gossip/planner.h). */
+struct node_file_place {
+    struct replica_id view;
+    struct replica_path path; /* in that view; it may point into `text`. Empty: it is not known. */
+    char text[REPLICA_PATH_MAX + 1];
+};
+
 /* The same for bytes that node_file_read said AGAIN of: fetches what is missing, with some read-ahead where
  * reads follow each other, and then reads. */
 struct node_file_reading {
@@ -97,16 +104,14 @@ struct node_file_reading {
     /* Called once, on a worker or the loop: it may take a moment, but not wait. Errors: those of
      * node_file_fetch. */
     void (*done)(struct node_file_reading *reading, int code, size_t n);
-    bool (*is_abandoned)(struct node_file_reading *reading); /* as of node_file_fetching */
+    /* Both as of node_file_fetching */
+    bool (*is_abandoned)(struct node_file_reading *reading);
+    void (*locate)(struct node_file_reading *reading, struct node_file_place *ret_place);
     void *context;
     /* private */
     struct node_post post;
 };
 void node_file_read_later(struct node_file_reading *reading);
-
-/* Loop only. A program waits for the file's bytes from `offset` on, which may start the prefetching of other files.
- * node_file_read_later calls this itself. */
-void node_files_note_miss(struct node_file *file, uint64_t offset);
 
 /* Brings bytes of a file to this node, for whoever reads them himself afterwards. Loop only. */
 struct node_file_fetching {
@@ -114,7 +119,8 @@ struct node_file_fetching {
     struct node_file *file; /* kept meanwhile */
     uint64_t offset, n;     /* of the bytes; n UINT64_MAX: all of the file, ready for node_file_read_fd */
     bool is_exact;          /* nothing after them is prefetched */
-    bool is_read;           /* A program reads them, so other files may be prefetched. */
+    /* Called on the loop, if a program waits for the bytes. NULL: no other files are prefetched. */
+    void (*locate)(struct node_file_fetching *fetching, struct node_file_place *ret_place);
     /* Without progress. 0: NODE_FILES_TIMEOUT_MS, and holders that cannot be reached are not waited for */
     uint32_t timeout_ms;
     void (*progress)(struct node_file_fetching *fetching, uint64_t bytes, uint64_t total); /* may be NULL */

@@ -9,7 +9,6 @@
  *   file_read_later.c  reading what has to be fetched first
  *   file_preload.c  fetching whole shards before they are read
  *   file_ahead.c  telling the swarm how far a reader has come
- *   prefetch.h    fetching the other files of a directory
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
  *   file_base.c   fetching the parts of a file that a change needs
@@ -64,7 +63,6 @@ struct node_files {
     struct replica_list fetches;
     uint64_t preload_quiet_until_ms;
     struct replica_list shards; /* that are being fetched ahead of a preload */
-    struct prefetch *prefetch;  /* NULL: it is switched off */
     struct node_timer *timer;   /* of the fetches */
     uint64_t look_at_ms;        /* when it is set to */
     unsigned round;

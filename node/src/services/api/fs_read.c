@@ -240,10 +240,21 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
         fail_reading(call, code);
 }
 
+static void locate_file(struct node_file_fetching *fetching, struct node_file_place *ret_place)
+{
+    const struct api_call *call = fetching->context;
+    const struct reading *reading = call->state;
+
+    ret_place->view = call->view_id;
+    ret_place->path = reading->path.path;
+}
+
 static void fetch_missing(struct api_call *call)
 {
     struct reading *reading = call->state;
     const bool is_whole = reading->whole && !reading->is_copied;
+    /* The files beside an earlier version are not those of the view. */
+    const bool has_neighbours = !reading->verify && !reading->at.given;
     if (reading->is_optional) {
         api_call_fail(call, REPLICA_E_BUSY, "/%s: this node has no descriptor for the file yet",
                       reading->path.text);
@@ -257,7 +268,7 @@ static void fetch_missing(struct api_call *call)
     reading->fetching = (struct node_file_fetching){.file = reading->file,
                                                     .offset = reading->offset,
                                                     .n = is_whole ? UINT64_MAX : reading->length,
-                                                    .is_read = !reading->verify,
+                                                    .locate = has_neighbours ? locate_file : NULL,
                                                     .keeps = !is_whole,
                                                     .timeout_ms = call->timeout_ms,
                                                     .progress = on_progress,
@@ -265,8 +276,6 @@ static void fetch_missing(struct api_call *call)
                                                     .context = call};
     api_task_wait(call);
     node_file_fetch_scattered(&reading->fetching, reading->whole ? NULL : &reading->scattered);
-    if (!reading->verify)
-        node_files_note_miss(reading->file, reading->offset);
 }
 
 /* The buffer is made here: many calls may wait for a worker. */

@@ -1,6 +1,7 @@
 /* Runs of chunks: their length follows the link, and peers cannot misuse them. */
 /* Labels: gate full-sanitized */
 #include "swarm_support.h"
+#include "transfer/planner.h"
 #include "transfer/swarm.h"
 
 #include "replica/pack.h"
@@ -245,6 +246,7 @@ static void read_range(struct swarm_net *net, const struct replica_content_id *i
         net->nodes[RECEIVER].answered = 0;
         swarm_net_want_range(net, RECEIVER, id, SEED, chunk, 1, 7 /* token */);
         assert_true(swarm_net_run_until_answer(net, RECEIVER, 7, MINUTE));
+        planner_series_note_read(net->nodes[RECEIVER].swarm->planner, id, MIB, net->now_ms);
     }
 }
 

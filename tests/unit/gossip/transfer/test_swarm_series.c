@@ -1,11 +1,12 @@
 /* Which other files of a directory are prefetched for a reader, and which readers get none. */
 /* Labels: full-sanitized */
 #include "swarm_support.h"
-#include "transfer/swarm_series.h"
+#include "transfer/planner.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -13,21 +14,21 @@
 #define MINUTE 60000
 #define FILES  6
 #define CHUNKS 10
-#define OTHER  (FILES - 1) /* Its name has another pattern. */
 
 enum { SEED, READER };
 
 static struct swarm_net *net;
-static struct gossip_swarm_sibling files[FILES];
+static const char *const NAMES[FILES] = {"shard-0", "shard-1", "shard-2", "shard-3", "shard-4", "vision"};
+static struct swarm_net_file files[FILES];
 
 static int begin(void **state)
 {
     (void)state;
     net = swarm_net_new(2, 1, NULL);
     for (size_t i = 0; i < FILES; i++)
-        files[i] = (struct gossip_swarm_sibling){swarm_net_put(net, SEED, i + 1, CHUNKS * MIB), i == OTHER};
-    net->siblings = files;
-    net->siblings_n = FILES;
+        files[i] = (struct swarm_net_file){NAMES[i], swarm_net_put(net, SEED, i + 1, CHUNKS * MIB)};
+    net->files = files;
+    net->files_n = FILES;
     return 0;
 }
 
@@ -41,16 +42,17 @@ static int end(void **state)
 static void read_bytes(size_t file, uint32_t first, size_t bytes)
 {
     static uint64_t token;
+    const struct gossip_planner_place place = {.view = {{1}}, .path = {NAMES[file], strlen(NAMES[file])}};
     swarm_net_step(net, READER,
                    &(struct gossip_swarm_event){.kind = GOSSIP_SWARM_EVENT_WANT_RANGE,
                                                 .volume = net->volume,
                                                 .content = files[file].content,
                                                 .first = first,
                                                 .count = (uint32_t)((bytes + MIB - 1) / MIB),
-                                                .is_read = true,
+                                                .place = &place,
                                                 .token = ++token});
     assert_true(swarm_net_run_until_answer(net, READER, token, MINUTE));
-    swarm_series_note_read(net->nodes[READER].swarm, &files[file].content, bytes, net->now_ms);
+    planner_series_note_read(net->nodes[READER].swarm->planner, &files[file].content, bytes, net->now_ms);
 }
 
 static void scatter(size_t bytes)
@@ -105,8 +107,8 @@ static void page_faults_bring_nothing(void **state)
 
     scatter(MIB);
     for (size_t i = 0; i < 1000; i++) {
-        swarm_series_note_leaves(swarm, &files[0].content, 4096);
-        swarm_series_note_read(swarm, &files[0].content, 4096, net->now_ms);
+        planner_series_note_leaves(swarm->planner, &files[0].content, 4096);
+        planner_series_note_read(swarm->planner, &files[0].content, 4096, net->now_ms);
     }
     read_bytes(1, 3, MIB);
     expect_cached("1111--");

@@ -160,9 +160,9 @@ struct replica_map quorum_partial_data_catalog(const struct gossip_quorum *quoru
 /* Errors: NOTFOUND. */
 int quorum_partial_data_find_object(const struct gossip_quorum *quorum, const struct replica_id *volume,
                                     const struct replica_id *id, struct replica_object *ret_object);
-/* Asks for the slices that a fetch of the content is going to read. Errors: UNAVAILABLE (some are missing), those of the store. */
+/* Asks for the slices that a fetch is going to read. Errors: UNAVAILABLE (some are missing), those of the store. */
 int quorum_partial_data_prepare(struct gossip_quorum *quorum, struct partial_layer *layer,
-                                const struct replica_content_id *content, struct gossip_update *update);
+                                const struct gossip_peer_request *fetch, struct gossip_update *update);
 
 /* quorum_partial_ask.c. A question is repeated, at one voter after the other, until it is answered or cancelled. */
 /* Gets a slice from this node's replica or from a voter, unless it is on its way or too many are. Errors: those of the store. */

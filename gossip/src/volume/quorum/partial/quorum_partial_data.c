@@ -120,9 +120,23 @@ static int list_siblings(void *context, struct replica_path path)
     return rv != 0 ? rv : 1;
 }
 
-int quorum_partial_data_prepare(struct gossip_quorum *quorum, struct partial_layer *layer,
-                                const struct replica_content_id *content, struct gossip_update *update)
+/* A fetch that no program has missed, such as a preload, has no path. Any name of its content will do. */
+static int prepare_directory(struct preparing *preparing, const struct gossip_peer_request *fetch)
 {
+    const struct replica_view *view = replica_view_find(preparing->quorum->views, &fetch->view);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+
+    if (fetch->read.path.size > 0 && quorum_partial_of_view(preparing->quorum, view) == preparing->layer &&
+        replica_path_join(replica_view_info(view)->options.sub, fetch->read.path, text, &path) == 0)
+        return list_siblings(preparing, path);
+    return replica_map_reference_current_names(&preparing->tree, &fetch->content, list_siblings, preparing);
+}
+
+int quorum_partial_data_prepare(struct gossip_quorum *quorum, struct partial_layer *layer,
+                                const struct gossip_peer_request *fetch, struct gossip_update *update)
+{
+    const struct replica_content_id *content = &fetch->content;
     const struct gossip_volume *volume = gossip_control_volume(quorum->control, &layer->stored.volume);
     struct preparing preparing = {.quorum = quorum,
                                   .layer = layer,
@@ -138,10 +152,7 @@ int quorum_partial_data_prepare(struct gossip_quorum *quorum, struct partial_lay
     if (rv == 0 && content->length > GOSSIP_SWARM_SMALL_MAX &&
         (preparing.needs_catalog || !layer->is_complete) &&
         replica_contents_state(quorum->table->contents, content) == REPLICA_CONTENTS_ABSENT)
-        rv = ask_for_missed(
-            &preparing,
-            replica_map_reference_current_names(&preparing.tree, content, list_siblings, &preparing),
-            4 * PARTIAL_LOOKUP_SIZE);
+        rv = ask_for_missed(&preparing, prepare_directory(&preparing, fetch), 4 * PARTIAL_LOOKUP_SIZE);
     update->reads +=
         preparing.reads < GOSSIP_STEP_READS_MAX / 2 ? preparing.reads : GOSSIP_STEP_READS_MAX / 2;
     return rv == 0 && preparing.has_missed ? REPLICA_E_UNAVAILABLE : rv;

@@ -53,7 +53,7 @@ static int try_request(struct gossip_quorum *quorum, const struct gossip_peer_re
     struct replica_view *view = replica_view_find(quorum->views, &request->view);
     struct replica_slice_key missed;
     if (request->kind == GOSSIP_PEER_FETCH)
-        return quorum_partial_data_prepare(quorum, layer, &request->content, update);
+        return quorum_partial_data_prepare(quorum, layer, request, update);
     if (request->needs_whole) {
         quorum_partial_hurry(quorum, layer, update);
         return quorum_partial_is_whole(quorum, view) ? 0 : REPLICA_E_UNAVAILABLE;
@@ -150,14 +150,24 @@ static char *keep_path(struct replica_path *path, char *text)
     return text + path->size;
 }
 
+/* Several layers may have the content, but the planner lists the one that the program reads. */
+static const struct partial_layer *find_layer_of_fetch(const struct gossip_quorum *quorum,
+                                                       const struct gossip_peer_request *fetch)
+{
+    const struct partial_layer *layer = NULL;
+
+    if (fetch->read.path.size > 0)
+        layer = quorum_partial_of_view(quorum, replica_view_find(quorum->views, &fetch->view));
+    return layer != NULL ? layer : quorum_partial_data_layer(quorum, &fetch->volume, &fetch->content);
+}
+
 int quorum_partial_wait_add(struct gossip_quorum *quorum, const struct gossip_peer_request *request,
                             struct gossip_time time, struct gossip_update *update)
 {
     const bool is_full = quorum->partials.waiters.n == PARTIAL_WAITERS_MAX;
     const struct partial_layer *layer = NULL;
     if (request->kind == GOSSIP_PEER_FETCH &&
-        (is_full || quorum->failed != 0 ||
-         (layer = quorum_partial_data_layer(quorum, &request->volume, &request->content)) == NULL))
+        (is_full || quorum->failed != 0 || (layer = find_layer_of_fetch(quorum, request)) == NULL))
         return 0;
     if (is_full) {
         quorum_answer_code(update, request->token, REPLICA_E_BUSY, "too many reads wait for metadata", false);

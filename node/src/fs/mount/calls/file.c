@@ -23,6 +23,7 @@
 #include "fs/mount/shared/shared_pages.h"
 #include "fs/mount/snapshot/grow.h"
 #include "fs/mount/snapshot/shown.h"
+#include "fs/mount/snapshot/versions.h"
 
 #include "platform/process/lock.h"
 #include "replica/error.h"
@@ -443,6 +444,22 @@ static bool is_interrupted(struct node_file_reading *waiting)
     return mount_interrupt_poll(&reading->interrupt, reading->req);
 }
 
+/* The kernel names only the inode, so of a file's several names any one stands for all. */
+static void locate_read(struct node_file_reading *waiting, struct node_file_place *ret_place)
+{
+    const struct reading *reading = (struct reading *)waiting;
+    struct node_mount *mount = reading->mount;
+    struct mount_inode *inode = mount_inodes_use(&mount->inodes, reading->number);
+
+    if (inode == NULL ||
+        mount_inodes_path(&mount->inodes, inode, NULL, ret_place->text, &ret_place->path) != 0)
+        ret_place->path = (struct replica_path){"", 0};
+    ret_place->view = mount_versions_find_view(mount, &ret_place->path);
+
+    if (inode != NULL)
+        mount_inodes_leave(&mount->inodes, inode);
+}
+
 /* What has to come from other nodes is answered when it is here; this thread goes on. */
 static void read_later(fuse_req_t req, fuse_ino_t number, size_t size, uint64_t offset,
                        const struct fuse_file_info *info)
@@ -468,7 +485,8 @@ static void read_later(fuse_req_t req, fuse_ino_t number, size_t size, uint64_t 
                                    .send = may_reply_mapped(reading->mount) ? reply_mapped : NULL,
                                    .context = &reading->req,
                                    .done = on_read,
-                                   .is_abandoned = is_interrupted};
+                                   .is_abandoned = is_interrupted,
+                                   .locate = locate_read};
     reading->later.scattered = (struct node_file_scattered){
         .may_decline = mount_read_around_may_decline(reading->mount, inode, size, offset, info)};
 

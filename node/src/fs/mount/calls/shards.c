@@ -2,7 +2,7 @@
 
 #include "fs/mount/snapshot/shown.h"
 #include "fs/mount/snapshot/versions.h"
-#include "gossip/siblings.h"
+#include "gossip/planner.h"
 #include "gossip/swarm.h"
 
 #include <string.h>
@@ -33,7 +33,7 @@ static int add_shard(void *context, struct replica_path name, const struct repli
         search->has_passed_name = true;
     } else if (version->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
                blob->content.length > GOSSIP_SWARM_SMALL_MAX &&
-               gossip_siblings_pattern(name) == gossip_siblings_pattern(search->name)) {
+               gossip_planner_name_pattern(name) == gossip_planner_name_pattern(search->name)) {
         shards->bytes += blob->content.length;
         if (search->has_passed_name && shards->next_n < NODE_FILE_PRELOAD_AHEAD)
             shards->next[shards->next_n++] = blob->content;

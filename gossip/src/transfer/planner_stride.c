@@ -1,4 +1,4 @@
-#include "transfer/leaves_stride.h"
+#include "transfer/planner_stride.h"
 
 #include "replica/merkle.h"
 #include "replica/number.h"
@@ -12,11 +12,11 @@
 #define AHEAD_MAX    32
 
 /* Follows the series of the newest read and of read `previous` back through the history. */
-static struct leaves_stride trace_series(const uint64_t offsets[LEAVES_HISTORY_MAX], size_t previous)
+static struct planner_stride trace_series(const uint64_t offsets[PLANNER_HISTORY_MAX], size_t previous)
 {
     uint64_t distance = offsets[0] - offsets[previous], hits = 0;
 
-    for (size_t i = previous + 1; i < LEAVES_HISTORY_MAX && i <= previous + BETWEEN_MAX + 1; i++) {
+    for (size_t i = previous + 1; i < PLANNER_HISTORY_MAX && i <= previous + BETWEEN_MAX + 1; i++) {
         const uint64_t next = offsets[i] + distance;
         if (offsets[i] == 0 || next + SLACK < offsets[previous] || next > offsets[previous] + SLACK)
             continue;
@@ -27,24 +27,24 @@ static struct leaves_stride trace_series(const uint64_t offsets[LEAVES_HISTORY_M
     }
 
     /* One hit is often a coincidence, whereas several hardly ever are. */
-    return (struct leaves_stride){distance, (uint32_t)replica_min(hits * hits, AHEAD_MAX)};
+    return (struct planner_stride){distance, (uint32_t)replica_min(hits * hits, AHEAD_MAX)};
 }
 
-struct leaves_stride leaves_stride_follow(struct leaves_history *history, uint64_t offset)
+struct planner_stride planner_stride_follow(struct planner_history *history, uint64_t offset)
 {
     uint64_t *offsets = history->offsets;
-    struct leaves_stride best = {.ahead = 0};
+    struct planner_stride best = {.ahead = 0};
 
     assert(offset > 0);
 
-    memmove(offsets + 1, offsets, (LEAVES_HISTORY_MAX - 1) * sizeof *offsets);
+    memmove(offsets + 1, offsets, (PLANNER_HISTORY_MAX - 1) * sizeof *offsets);
     offsets[0] = offset;
 
     for (size_t previous = 1; previous <= BETWEEN_MAX + 1; previous++) {
         if (offset < offsets[previous] + DISTANCE_MIN)
             continue;
 
-        const struct leaves_stride stride = trace_series(offsets, previous);
+        const struct planner_stride stride = trace_series(offsets, previous);
         if (stride.ahead > best.ahead)
             best = stride;
     }

@@ -1,0 +1,126 @@
+/* The planner's entry, and what its parts share. */
+#include "transfer/planner.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+#define SPARE_PART 10 /* One part in so many of the cache is left to other data. */
+
+uint64_t gossip_planner_capacity(uint64_t cache_bytes)
+{
+    return cache_bytes == 0 ? UINT64_MAX : cache_bytes - cache_bytes / SPARE_PART;
+}
+
+bool planner_fits(const struct gossip_swarm *swarm, uint64_t bytes)
+{
+    return bytes <= gossip_planner_capacity(swarm->cache_bytes);
+}
+
+uint64_t gossip_planner_name_pattern(struct replica_path name)
+{
+    uint64_t hash = 0;
+
+    for (size_t i = 0; i < name.size; i++)
+        if (name.text[i] < '0' || name.text[i] > '9')
+            hash = gossip_mix(hash ^ (uint8_t)name.text[i]);
+    return hash;
+}
+
+/* Locations and scopes */
+
+struct replica_path planner_path_in(const struct replica_buffer *buffer)
+{
+    return (struct replica_path){buffer->size > 0 ? (const char *)buffer->data : "", buffer->size};
+}
+
+bool planner_path_equal(struct replica_path a, struct replica_path b)
+{
+    return replica_bytes_compare(a.text, a.size, b.text, b.size) == 0;
+}
+
+int planner_location_set(struct planner_location *location, const struct gossip_swarm_event *miss,
+                         struct replica_path path)
+{
+    *location = (struct planner_location){.volume = miss->volume, .path = location->path};
+    if (miss->place != NULL) {
+        location->view = miss->place->view;
+        location->snapshot = miss->place->snapshot;
+    }
+
+    replica_buffer_clear(&location->path);
+    return replica_buffer_append(&location->path, path.text, path.size);
+}
+
+/* The processes of one job may each have a view of their own, and a mount that follows its volume gets
+ * another snapshot with every commit. Neither must begin the planning again. */
+bool planner_location_is_visible(const struct planner_location *location,
+                                 const struct gossip_swarm_event *miss)
+{
+    assert(miss->place != NULL);
+
+    if (replica_id_is_zero(&location->view) || !replica_id_equal(&location->volume, &miss->volume))
+        return false;
+    return location->snapshot == miss->place->snapshot ||
+           replica_id_equal(&location->view, &miss->place->view);
+}
+
+void planner_scope_use(struct planner *planner, struct replica_list *list, struct planner_scope *scope,
+                       const struct gossip_swarm_event *miss)
+{
+    scope->used_ms = planner->swarm->now_ms;
+    replica_list_remove(list, &scope->link);
+    replica_list_append(list, &scope->link);
+
+    /* The earlier view may have been closed. */
+    if (miss->place != NULL && planner_location_is_visible(&scope->directory, miss)) {
+        scope->directory.view = miss->place->view;
+        scope->directory.snapshot = miss->place->snapshot;
+    }
+}
+
+/* The module */
+
+void planner_note_want(struct planner *planner, const struct gossip_swarm_event *event)
+{
+    const bool is_reader = event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && !event->is_exact;
+
+    if (event->content.length > REPLICA_CONTENT_SIZE_MAX)
+        return;
+
+    /* A miss without a place leads to no other file, but still shows how its own file is read. */
+    if (event->content.length > GOSSIP_SWARM_SMALL_MAX && (event->place != NULL || is_reader)) {
+        planner_window_note_miss(planner, event);
+        planner_series_note_miss(planner, event);
+    } else if (event->place != NULL) {
+        planner_tree_note_miss(planner, event);
+    }
+}
+
+struct planner *planner_new(struct gossip_swarm *swarm)
+{
+    struct planner *planner = calloc(1, sizeof *planner);
+
+    if (planner != NULL)
+        planner->swarm = swarm;
+    return planner;
+}
+
+void planner_destroy(struct planner **planner)
+{
+    if (*planner == NULL)
+        return;
+
+    planner_series_close(*planner);
+    planner_tree_close(*planner);
+    free(*planner);
+    *planner = NULL;
+}
+
+void planner_check_invariants(const struct planner *planner)
+{
+    assert(planner->series.n <= PLANNER_SCOPES_MAX);
+    assert(planner->trees.n <= PLANNER_SCOPES_MAX);
+
+    planner_series_check_invariants(planner);
+    planner_tree_check_invariants(planner);
+}

@@ -1,7 +1,7 @@
 /* A job is one read. It ends when its own download and those of its lists have ended.
  *
- * Invariant: a list in the table is being downloaded or has arrived. A list that has failed or is wrong leaves
- * the table, so the next read downloads it again. A list is freed only while no job uses it. */
+ * Invariant: a list in the table is being downloaded or has arrived. A list that has failed or is wrong is
+ * withdrawn, so the next read downloads it again. A list is freed only while no job uses it. */
 #include "transfer/leaves_bucket.h"
 
 #include "replica/mutant.h"
@@ -148,7 +148,7 @@ static const struct replica_hash *prove_chunk_id(const struct job *job)
     return prove_list(page, id) ? &page->ids[job->chunk % REPLICA_PAGE_CHUNKS] : NULL;
 }
 
-/* An edited file inherits chunks of other contents, so a chunk is found by its offset. NULL: it has no ids. */
+/* An edited file inherits the chunks of other contents, so a chunk is found by its offset. */
 static const struct replica_leaf_ids *find_leaf_ids(const struct job *job)
 {
     const struct list *head = job->lists[LIST_HEAD];
@@ -450,7 +450,7 @@ int leaves_bucket_start(struct leaves_bucket **bucket, struct gossip_swarm *swar
 
     if (!swarm_import_reaches(swarm, &read->volume))
         return REPLICA_E_UNAVAILABLE;
-    if (read->content.length <= REPLICA_OBJECT_HEAD_SMALL_MAX)
+    if (read->content.length <= REPLICA_LEAF_IDS_SMALL_MAX)
         return REPLICA_E_ABSENT;
 
     if (*bucket == NULL)
@@ -473,7 +473,7 @@ int leaves_bucket_start(struct leaves_bucket **bucket, struct gossip_swarm *swar
     if (rv != 0)
         free_job(job);
 
-    /* Lists that were started before an error need their URLs too. Without memory for that, the node stops. */
+    /* Lists that were started before an error need their URLs too. A failure stops the node. */
     (void)swarm_import_check(swarm, swarm->bucket_ops->read_flush(swarm->imports->reader));
     return rv;
 }

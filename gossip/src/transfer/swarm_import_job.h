@@ -138,7 +138,7 @@ static inline const struct replica_id *swarm_import_volume(const struct gossip_s
 
 /* Notes an error of the module bucket, which stops the node. Returns whether rv is 0. */
 bool swarm_import_check(struct gossip_swarm *swarm, int rv);
-/* Whether this node can download from the volume's bucket, as far as it knows. If so, swarm->imports exists. */
+/* Whether this node can read the volume's bucket, as far as it knows. If so, swarm->imports exists. */
 bool swarm_import_reaches(struct gossip_swarm *swarm, const struct replica_id *volume);
 /* The best location of a slot that the fetch does not avoid. False: there is none. */
 bool swarm_import_locate(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint32_t slot,

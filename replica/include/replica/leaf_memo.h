@@ -8,7 +8,8 @@
 #ifndef REPLICA_LEAF_MEMO_H
 #define REPLICA_LEAF_MEMO_H
 
-#include "replica/object_head.h"
+#include "replica/contents.h"
+#include "replica/leaf_ids.h"
 
 struct replica_leaf_memo;
 

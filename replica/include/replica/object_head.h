@@ -10,16 +10,7 @@
 #define REPLICA_OBJECT_HEAD_H
 
 #include "replica/extent.h"
-#include "replica/merkle_proof.h"
-
-/* A content of at most this length has no leaf ids, because it is always read in chunks. */
-#define REPLICA_OBJECT_HEAD_SMALL_MAX (4 * REPLICA_CHUNK_SIZE)
-
-/* The leaf ids of one chunk, as they lie in a head. Zeros follow those of a short chunk. */
-struct replica_leaf_ids {
-    struct replica_hash ids[REPLICA_CHUNK_LEAVES];
-};
-_Static_assert(sizeof(struct replica_leaf_ids) == 512, "a head has 512 bytes for each chunk");
+#include "replica/leaf_ids.h"
 
 /* Whether the chunks of that extent have leaf ids, if its object has any. */
 bool replica_object_head_covers(const struct replica_extent *extent);

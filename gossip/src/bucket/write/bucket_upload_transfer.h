@@ -48,8 +48,8 @@ struct transfer {
     size_t extents_n;
     struct replica_buffer index;
     size_t leaf_ids_size; /* at the end of its head, which has object.index_size bytes */
-    size_t checked; /* extents whose pieces have been looked for */
-    size_t fetches; /* in flight */
+    size_t checked;       /* extents whose pieces have been looked for */
+    size_t fetches;       /* in flight */
     bool has_prefixes;
     bool has_fetched;   /* It holds space in the store until its PUT ends. */
     bool lacks_derived; /* The shell could not produce a piece of a derived content. */

@@ -106,7 +106,7 @@ static int hash_chunk(const struct part *part)
     assert(part->index < run->chunks);
     if (id != NULL && part->zero)
         replica_merkle_zero_chunk(n, id);
-    else if (id != NULL && reading->leaf_memo != NULL && reading->length > REPLICA_OBJECT_HEAD_SMALL_MAX)
+    else if (id != NULL && reading->leaf_memo != NULL && reading->length > REPLICA_LEAF_IDS_SMALL_MAX)
         replica_leaf_memo_hash(reading->leaf_memo, part->chunk, n, id, NULL);
     else if (id != NULL)
         replica_merkle_chunk(part->chunk, n, id);

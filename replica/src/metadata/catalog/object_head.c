@@ -17,7 +17,7 @@ bool replica_object_head_covers(const struct replica_extent *extent)
         return false;
 
     /* A span is a part of a file that is still being written, and will probably be large. */
-    return extent->content.length > REPLICA_OBJECT_HEAD_SMALL_MAX || replica_span_is(&extent->content);
+    return extent->content.length > REPLICA_LEAF_IDS_SMALL_MAX || replica_span_is(&extent->content);
 }
 
 bool replica_object_head_next(const struct replica_extent *extents, size_t n,

@@ -32,7 +32,7 @@ static void only_the_stored_chunks_of_large_contents_have_leaf_ids(void **state)
 {
     const uint64_t large = 5 * MIB + 100;
     struct replica_extent extents[] = {
-        extent_of(REPLICA_OBJECT_HEAD_SMALL_MAX, 1, 1),
+        extent_of(REPLICA_LEAF_IDS_SMALL_MAX, 1, 1),
         extent_of(large, 0, 3), /* its PAGE, and two chunks */
         extent_of(large, 3, 3), /* a hole */
         extent_of(large, 6, 1), /* its short last chunk */

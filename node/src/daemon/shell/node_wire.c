@@ -224,10 +224,14 @@ static void step_message(struct node *node, const struct node_message *message)
 
     if (gossip_rpc_is_peer_module(message->module)) {
         node_step(node, &event);
-    } else {
-        const struct node_registration *service = node_service_of_module(node, message->module);
-        service->hooks->receive(node_service_self(service), &event.message);
+        return;
     }
+
+    /* The loop runs once more after a stop has destroyed some services, and may still find their messages. */
+    const struct node_registration *service = node_service_of_module(node, message->module);
+    void *self = node_service_self(service);
+    if (self != NULL)
+        service->hooks->receive(self, &event.message);
 }
 
 /* posted stays true while messages are left, so exactly one post is under way. */

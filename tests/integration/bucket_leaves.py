@@ -1,6 +1,7 @@
 """Scattered reads from a volume's own bucket, and the leaf ids in its objects."""
 import hashlib
 import itertools
+import json
 import random
 from collections.abc import Callable
 
@@ -43,7 +44,13 @@ def add_cache(cluster: BucketCluster, has_credentials: bool = False) -> remora.N
 def store_only_in_bucket(cluster: BucketCluster, writer: remora.Node, volume: str) -> None:
     cluster[1].cli("volume", "bucket", volume, "--wait")
     assert writer.stop() == 0
-    cluster[1].cli("evict", volume, check=None)
+
+    def is_evicted() -> bool:
+        """A voter keeps its copy until it has noticed that the bucket has the data."""
+        report = json.loads(cluster[1].cli("evict", volume, "--json").stdout)
+        return report["voted"] + report["used"] + report["alone"] < MIB
+
+    remora.wait_for("the voter has evicted the data", is_evicted)
 
 
 def upload(cluster: BucketCluster, volume: str, path: str, data: bytes) -> None:

@@ -99,7 +99,7 @@ LIMITS = {
     "missing files per warm": "volume_warm.MISSING_MAX",
     "files in flight for one `warm`, `pin` or `fs.fetch`":
         "fetch_queue.WINDOW_MAX / fetch_queue.WEIGHT_MIN; fetch_queue.WINDOW_MAX / fetch_queue.WEIGHT_MAX",
-    "directories that are prefetched at once: trees of small files": "prefetch_tree.TREES_MAX; swarm_series.SERIES_MAX",
+    "directories that are prefetched at once: trees of small files": "PLANNER_SCOPES_MAX; PLANNER_SCOPES_MAX",
     "change lists of restores, clones and copies in progress": "OP_LIST_BYTES_MAX",
     "background warms": "API_DETACHED_MAX; API_DETACHED_OF_USER_MAX",
     "dashboard links": "DASHBOARD_LINKS_MAX; DASHBOARD_LINKS_OF_USER_MAX",

@@ -46,7 +46,7 @@ void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_
 {
     retention_usage_read(&peer->retention, read, now_ms);
     gossip_budget_note_read(gossip_budget_of(peer->swarm), read);
-    planner_series_note_read(peer->swarm->planner, &read->content, read->is_open ? 0 : read->n, now_ms);
+    planner_series_note_read(peer->swarm->planner, read, now_ms);
 }
 
 bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct replica_content_id *content)

@@ -2,7 +2,6 @@
 #include "transfer/leaves.h"
 
 #include "replica/number.h"
-#include "transfer/planner.h"
 #include "transfer/swarm_budget.h"
 
 #include <assert.h>
@@ -178,7 +177,6 @@ static bool deliver_one(struct gossip_leaves *leaves)
         replica_list_remove(&leaves->reads, &read->link);
         note_outcome(leaves, read, rv);
         if (rv == 0) {
-            planner_series_note_leaves(leaves->swarm->planner, &read->content, read->n);
             read->done(read, leaves->joined.data);
         } else {
             leaves->status.fallbacks++;

@@ -1,6 +1,8 @@
 /* The planner's entry, and what its parts share. */
 #include "transfer/planner.h"
 
+#include "gossip/budget.h"
+
 #include <assert.h>
 #include <stdlib.h>
 
@@ -87,13 +89,17 @@ void planner_note_want(struct planner *planner, const struct gossip_swarm_event 
     if (event->content.length > REPLICA_CONTENT_SIZE_MAX)
         return;
 
+    /* A window opens only once its reader has a chunk. Distant sources get a chunk each before that, so that
+     * their connections pass TCP's slow start together. */
+    if (event->place != NULL && event->place->is_distant &&
+        gossip_budget_credit(planner->swarm->budget, &event->volume, &event->content) > 0)
+        swarm_fetch_prefetch(planner->swarm, &event->volume, &event->content, SWARM_PACE_MIN);
+
     /* A miss without a place leads to no other file, but still shows how its own file is read. */
-    if (event->content.length > GOSSIP_SWARM_SMALL_MAX && (event->place != NULL || is_reader)) {
-        planner_window_note_miss(planner, event);
+    if (event->content.length > GOSSIP_SWARM_SMALL_MAX && (event->place != NULL || is_reader))
         planner_series_note_miss(planner, event);
-    } else if (event->place != NULL) {
+    else if (event->place != NULL)
         planner_tree_note_miss(planner, event);
-    }
 }
 
 struct planner *planner_new(struct gossip_swarm *swarm)

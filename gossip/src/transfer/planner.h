@@ -14,6 +14,7 @@
 #ifndef GOSSIP_SRC_PLANNER_H
 #define GOSSIP_SRC_PLANNER_H
 
+#include "gossip/retention.h"
 #include "transfer/planner_random.h"
 #include "transfer/swarm.h"
 
@@ -42,7 +43,6 @@ struct planner {
     struct gossip_swarm *swarm;
     struct replica_list series, trees; /* scopes, by their latest miss */
     uint64_t unlisted_until_ms;        /* No directory is listed for a series before this time. */
-    uint64_t busy_until_ms;            /* After this time, the connections for large files have been idle. */
 
     struct planner_location misses[PLANNER_MISSES_MAX]; /* a ring */
     uint64_t misses_n;
@@ -82,17 +82,12 @@ void planner_scope_use(struct planner *planner, struct replica_list *list, struc
 uint32_t planner_window_end(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
 /* The whole window is here, so nothing is fetched until the reader goes on. */
 bool planner_window_is_filled(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch);
-void planner_window_note_miss(struct planner *planner, const struct gossip_swarm_event *miss);
 
 /* planner_series.c */
 
 void planner_series_note_miss(struct planner *planner, const struct gossip_swarm_event *miss);
-/* A program has read so many bytes of the content, or has opened it (0). This is called between steps. */
-void planner_series_note_read(struct planner *planner, const struct replica_content_id *content,
-                              uint64_t bytes, uint64_t now_ms);
-/* Leaves have served such a read. It was no miss, so it must not seem to lengthen the ranges of the misses. */
-void planner_series_note_leaves(struct planner *planner, const struct replica_content_id *content,
-                                uint64_t bytes);
+/* This is called between steps. */
+void planner_series_note_read(struct planner *planner, const struct gossip_cache_read *read, uint64_t now_ms);
 /* Begins and ends the prefetches that are due. The swarm calls it in each of its steps. */
 void planner_series_pump(struct planner *planner);
 void planner_series_close(struct planner *planner);

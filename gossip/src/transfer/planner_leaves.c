@@ -7,7 +7,6 @@
 #include <assert.h>
 
 #define BUDGET_PART 6 /* A file that is read completely then costs less than 1.2 copies. */
-#define STORED_PART 4 /* A file of which the store has this part is completed in chunks. */
 /* A shuffled epoch has at most so many chunks on order, because the next miss waits behind them. */
 #define EPOCH_CHUNKS 32
 /* Reads are close together if more than NEIGHBOURS_MAX leaves are held within NEAR leaves of one. Only a
@@ -16,9 +15,6 @@
 #define NEIGHBOURS_MAX 3
 #define NEAR           8
 #define RECENT         32
-/* After so many overruns, only one jump in OVERRUN_PART may cause another. */
-#define OVERRUNS_FREE 4
-#define OVERRUN_PART  8
 
 /* The kernel's read-around in a mount that was tuned, and in one that was not. */
 #define WINDOW_TUNED   ((uint64_t)1 << 20)
@@ -136,11 +132,7 @@ static bool needs_chunks(const struct gossip_leaves *leaves, const struct leaves
 
     if (file->is_shared || leaves->reads.n == LEAVES_READS_MAX || leaves_is_paused(leaves, &file->volume))
         return true;
-    if (is_spent(leaves, file) || (fetch != NULL && swarm_fetch_whole(fetch)))
-        return true;
-
-    const uint64_t stored = replica_contents_part(swarm->contents, &file->content).claimed;
-    return leaves_fits_cache(leaves, file) && stored >= file->content.length / STORED_PART;
+    return is_spent(leaves, file) || (fetch != NULL && swarm_fetch_whole(fetch));
 }
 
 static bool is_epoch(const struct gossip_leaves *leaves, const struct leaves_file *file)
@@ -187,18 +179,26 @@ static struct replica_range plan_epoch(const struct gossip_leaves *leaves, struc
     return (struct replica_range){pattern->epoch_next, end - pattern->epoch_next};
 }
 
-/* One place */
+/* One miss */
 
-static enum gossip_leaves_verdict judge_place(const struct gossip_leaves *leaves, struct leaves_file *file,
-                                              struct gossip_leaves_read *read, uint32_t neighbours)
+static enum gossip_leaves_verdict judge_miss(const struct gossip_leaves *leaves, struct leaves_file *file,
+                                             struct gossip_leaves_read *read)
 {
     struct planner_leaves *pattern = &file->pattern;
     const bool is_long = read->n > LEAVES_READ_MAX;
     const bool continues = is_recent(&pattern->ends, read->offset);
     const bool follows_chunk = leaves_is_stored(leaves, file, read->offset - 1);
 
-    /* The program needs whole windows: it has asked for the start of a declined one, or it reads on. */
-    if (is_recent(&pattern->declined_starts, read->offset) || (continues && is_long && !pattern->is_mapped)) {
+    if (is_epoch(leaves, file)) {
+        spare_windows(pattern, read);
+        if (read->may_prefetch)
+            read->ahead = plan_epoch(leaves, file);
+        return GOSSIP_LEAVES_SHUFFLED;
+    }
+
+    /* The program needs whole windows if it has asked for the start of a declined one, or reads on. */
+    if (needs_chunks(leaves, file) || is_recent(&pattern->declined_starts, read->offset) ||
+        (continues && is_long && !pattern->is_mapped)) {
         spare_windows(pattern, read);
         return GOSSIP_LEAVES_CHUNKS;
     }
@@ -211,7 +211,7 @@ static enum gossip_leaves_verdict judge_place(const struct gossip_leaves *leaves
 
     const bool follows_dense =
         read->offset >= pattern->dense_end && read->offset < pattern->dense_end + LEAVES_READ_MAX;
-    if (neighbours > NEIGHBOURS_MAX || follows_dense) {
+    if (count_neighbours(file, read) > NEIGHBOURS_MAX || follows_dense) {
         pattern->dense_end = replica_merkle_chunks(read->offset + read->n) * REPLICA_CHUNK_SIZE;
         if (continues)
             spare_windows(pattern, read);
@@ -220,34 +220,7 @@ static enum gossip_leaves_verdict judge_place(const struct gossip_leaves *leaves
 
     planner_random_count(&pattern->sample, read->offset < pattern->last_jump);
     pattern->last_jump = read->offset;
-
-    /* If most jumps lead to chunks anyway, the records are long, and their first leaves only add a round trip. */
-    if (pattern->overruns > OVERRUNS_FREE + pattern->sample.jumps / OVERRUN_PART)
-        return GOSSIP_LEAVES_CHUNKS;
     return GOSSIP_LEAVES_ACCEPTED;
-}
-
-static enum gossip_leaves_verdict judge_miss(const struct gossip_leaves *leaves, struct leaves_file *file,
-                                             struct gossip_leaves_read *read)
-{
-    struct planner_leaves *pattern = &file->pattern;
-
-    if (is_epoch(leaves, file)) {
-        spare_windows(pattern, read);
-        if (read->may_prefetch)
-            read->ahead = plan_epoch(leaves, file);
-        return GOSSIP_LEAVES_SHUFFLED;
-    }
-    if (needs_chunks(leaves, file)) {
-        spare_windows(pattern, read);
-        return GOSSIP_LEAVES_CHUNKS;
-    }
-
-    const uint32_t neighbours = count_neighbours(file, read);
-    const enum gossip_leaves_verdict verdict = judge_place(leaves, file, read, neighbours);
-    if (verdict == GOSSIP_LEAVES_CHUNKS && neighbours > 0 && is_recent(&pattern->ends, read->offset))
-        pattern->overruns++;
-    return verdict;
 }
 
 enum gossip_leaves_verdict planner_leaves_judge(const struct gossip_leaves *leaves, struct leaves_file *file,

@@ -27,7 +27,6 @@ struct planner_leaves {
     uint64_t fetched; /* leaves; the module leaves counts them */
     struct planner_sample sample;
     uint64_t last_jump;
-    uint64_t overruns;  /* reads that began with leaves, and went on to need chunks */
     uint64_t dense_end; /* of the last chunk that was chosen for reads close together */
     struct leaves_recent ends;
     struct planner_history history;

@@ -49,8 +49,7 @@ struct series {
     bool had_head_start, has_read_headers;
 
     /* At random */
-    uint64_t jumped_to;  /* the file and the chunk, as one number */
-    uint64_t leaf_bytes; /* the part of the sample's bytes that came from leaves */
+    uint64_t jumped_to; /* the file and the chunk, as one number */
     bool wants_shards;
 
     size_t n;
@@ -219,7 +218,7 @@ static void count_miss(const struct gossip_swarm *swarm, struct series *series, 
 static void forget_jumps(struct series *series)
 {
     series->scope.sample = (struct planner_sample){0};
-    series->jumped_to = series->leaf_bytes = 0;
+    series->jumped_to = 0;
     for (size_t i = 0; i < series->n; i++)
         series->files[i].is_entered = false;
 }
@@ -229,7 +228,6 @@ static bool is_read_whole(const struct series *series, enum planner_scale scale,
 {
     struct planner_sample sample = series->scope.sample;
 
-    sample.bytes = replica_excess(sample.bytes, series->leaf_bytes);
     if (sample.jumps == 0 || sample.bytes < sample.jumps)
         return false;
 
@@ -537,34 +535,26 @@ void planner_series_note_miss(struct planner *planner, const struct gossip_swarm
     follow_miss(swarm, series, at);
 }
 
-void planner_series_note_read(struct planner *planner, const struct replica_content_id *content,
-                              uint64_t bytes, uint64_t now_ms)
+void planner_series_note_read(struct planner *planner, const struct gossip_cache_read *read, uint64_t now_ms)
 {
-    if (content->length <= GOSSIP_SWARM_SMALL_MAX)
+    if (read->content.length <= GOSSIP_SWARM_SMALL_MAX)
         return;
 
     REPLICA_LIST_EACH (struct series, series, &planner->series, scope.link) {
-        const size_t at = find_file(series, content, ANY_NAME);
+        const size_t at = find_file(series, &read->content, ANY_NAME);
         if (at == series->n)
             continue;
 
         series->scope.used_ms = now_ms;
-        if (series->files[at].is_entered)
-            series->scope.sample.bytes += bytes;
+
+        /* A read that leaves have served was no miss, and so does not lengthen the range of one. */
+        if (series->files[at].is_entered && !read->is_open &&
+            has_chunk(planner->swarm, &series->files[at], (uint32_t)(read->offset / REPLICA_CHUNK_SIZE)))
+            series->scope.sample.bytes += read->n;
 
         /* A reader of prefetched files has no misses, so its reads move the window on. */
         if (at == series->current + 1 && series->files[at].wanted == WANTED_AHEAD)
             follow_order(planner->swarm, series, at);
-    }
-}
-
-void planner_series_note_leaves(struct planner *planner, const struct replica_content_id *content,
-                                uint64_t bytes)
-{
-    REPLICA_LIST_EACH (struct series, series, &planner->series, scope.link) {
-        const size_t at = find_file(series, content, ANY_NAME);
-        if (at < series->n && series->files[at].is_entered)
-            series->leaf_bytes += bytes;
     }
 }
 

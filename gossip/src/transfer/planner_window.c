@@ -112,16 +112,3 @@ bool planner_window_is_filled(const struct gossip_swarm *swarm, const struct swa
         return false;
     return end <= at || count_before(fetch->large, end, end - at) == end - at;
 }
-
-/* A window opens only once its reader has a chunk. Distant sources get a chunk each before that, so that their
- * connections pass TCP's slow start together. A reader of many headers pays for these chunks only once. */
-void planner_window_note_miss(struct planner *planner, const struct gossip_swarm_event *miss)
-{
-    struct gossip_swarm *swarm = planner->swarm;
-    const bool were_idle = swarm->now_ms >= planner->busy_until_ms;
-
-    planner->busy_until_ms = swarm->now_ms + SWARM_READER_MS;
-    if (were_idle && miss->place != NULL && miss->place->is_distant &&
-        gossip_budget_credit(swarm->budget, &miss->volume, &miss->content) > 0)
-        swarm_fetch_prefetch(swarm, &miss->volume, &miss->content, SWARM_PACE_MIN);
-}

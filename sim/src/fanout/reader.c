@@ -90,10 +90,10 @@ static void note_read(struct fan *fan, uint32_t node, uint16_t number)
     struct reader_file *state = &reader->files[number];
     uint64_t now_ms = fan->now_ns / NS_PER_MS;
     const struct gossip_cache_read read = {
-        .content = file->id, .offset = reader->cursor * REPLICA_CHUNK_SIZE, .n = 1};
+        .content = file->id, .offset = reader->cursor * REPLICA_CHUNK_SIZE, .n = REPLICA_CHUNK_SIZE};
 
     gossip_budget_note_read(gossip_budget_of(fan->nodes[node].swarm), &read);
-    planner_series_note_read(fan->nodes[node].swarm->planner, &file->id, REPLICA_CHUNK_SIZE, now_ms);
+    planner_series_note_read(fan->nodes[node].swarm->planner, &read, now_ms);
     if (file->present == file->chunks && file->buffered_n == 0)
         return;
     if (reader->cursor != state->read_to)

@@ -103,7 +103,7 @@ struct node_queued_request {
     struct gossip_peer_request request;
     /* The conditions of a commit are copied, because it can outlive its caller while it waits for a flush. */
     struct replica_buffer conditions;
-    uint8_t condition_bytes[];
+    uint8_t condition_bytes[]; /* The path of `read` follows them, because its caller may not keep it. */
 };
 
 /* Contents found damaged, not handled yet. Filled by any thread, emptied by the loop. */

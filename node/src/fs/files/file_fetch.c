@@ -18,7 +18,6 @@
 
 #include "daemon/shell/node.h"
 #include "daemon/shell/node_disk_wait.h"
-#include "fs/files/distant.h"
 #include "fs/files/file_name.h"
 #include "fs/files/file_scattered.h"
 #include "gossip/answer.h"
@@ -395,9 +394,8 @@ static void ask_for_chunks(struct node_file_fetch *fetch, uint32_t first, uint32
         fetch->fetching->locate(fetch->fetching, &place);
         request.view = place.view;
         request.read.path = place.path;
-        if (fetch->fetching->offset == 0 && fetch->content.length > GOSSIP_SWARM_SMALL_MAX)
-            request.is_distant =
-                node_distant_connect(fetch->file->files->node, &request.volume, &fetch->content);
+        request.is_distant = file_distant_connect(fetch->file->files, &request.volume, &fetch->content,
+                                                  fetch->fetching->offset);
     }
 
     fetch->state = FETCH_ASKING;

@@ -9,6 +9,7 @@
  *   file_read_later.c  reading what has to be fetched first
  *   file_preload.c  fetching whole shards before they are read
  *   file_ahead.c  telling the swarm how far a reader has come
+ *   file_distant.c  connecting to distant voters ahead of a read
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
  *   file_base.c   fetching the parts of a file that a change needs
@@ -61,6 +62,7 @@ struct node_files {
     unsigned backlog_threads_n;
     struct replica_list begins;
     struct replica_list fetches;
+    uint64_t connected_until_ms; /* Then the connections for large files count as idle. */
     uint64_t preload_quiet_until_ms;
     struct replica_list shards; /* that are being fetched ahead of a preload */
     struct node_timer *timer;   /* of the fetches */
@@ -153,6 +155,12 @@ void file_ahead_follow(struct node_file *file, const struct replica_content_id *
 void file_fetch_look(void *files);
 void file_fetch_close(struct node_files *files);
 bool file_fetch_lacks_space(const struct node_file_fetching *fetching); /* of a fetch in progress */
+
+/* file_distant.c; loop only */
+/* A program has missed that byte. Returns whether it begins a large file after a pause, and connections to
+ * distant voters are therefore being opened. */
+bool file_distant_connect(struct node_files *files, const struct replica_id *volume,
+                          const struct replica_content_id *content, uint64_t offset);
 
 /* file_preload.c; loop only */
 void file_preload_close(struct node_files *files);

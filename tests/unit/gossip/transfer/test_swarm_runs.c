@@ -246,7 +246,9 @@ static void read_range(struct swarm_net *net, const struct replica_content_id *i
         net->nodes[RECEIVER].answered = 0;
         swarm_net_want_range(net, RECEIVER, id, SEED, chunk, 1, 7 /* token */);
         assert_true(swarm_net_run_until_answer(net, RECEIVER, 7, MINUTE));
-        planner_series_note_read(net->nodes[RECEIVER].swarm->planner, id, MIB, net->now_ms);
+        planner_series_note_read(net->nodes[RECEIVER].swarm->planner,
+                                 &(struct gossip_cache_read){.content = *id, .offset = chunk * MIB, .n = MIB},
+                                 net->now_ms);
     }
 }
 

@@ -39,6 +39,12 @@ static int end(void **state)
     return 0;
 }
 
+static void note_read(size_t file, uint32_t chunk, size_t bytes)
+{
+    const struct gossip_cache_read read = {.content = files[file].content, .offset = chunk * MIB, .n = bytes};
+    planner_series_note_read(net->nodes[READER].swarm->planner, &read, net->now_ms);
+}
+
 static void read_bytes(size_t file, uint32_t first, size_t bytes)
 {
     static uint64_t token;
@@ -52,7 +58,7 @@ static void read_bytes(size_t file, uint32_t first, size_t bytes)
                                                 .place = &place,
                                                 .token = ++token});
     assert_true(swarm_net_run_until_answer(net, READER, token, MINUTE));
-    planner_series_note_read(net->nodes[READER].swarm->planner, &files[file].content, bytes, net->now_ms);
+    note_read(file, first, bytes);
 }
 
 static void scatter(size_t bytes)
@@ -102,14 +108,11 @@ static void short_records_bring_nothing(void **state)
 /* The first page fault in a file reads a whole window, and later ones get leaves. */
 static void page_faults_bring_nothing(void **state)
 {
-    struct gossip_swarm *swarm = net->nodes[READER].swarm;
     (void)state;
 
     scatter(MIB);
-    for (size_t i = 0; i < 1000; i++) {
-        planner_series_note_leaves(swarm->planner, &files[0].content, 4096);
-        planner_series_note_read(swarm->planner, &files[0].content, 4096, net->now_ms);
-    }
+    for (size_t i = 0; i < 1000; i++)
+        note_read(0, 7 /* a chunk that is not stored */, 4096);
     read_bytes(1, 3, MIB);
     expect_cached("1111--");
 }

@@ -1,4 +1,8 @@
-#include "fs/files/distant.h"
+/* Connects to a volume's voters ahead of a read, if all of them are far away.
+ *
+ * A new or idle TCP connection needs about eight round trips for its first chunk. Opened on demand, the
+ * connections to the voters would pass that slow start one after the other. */
+#include "fs/files/files_internal.h"
 
 #include "backends/transport/transport.h"
 #include "daemon/shell/node.h"
@@ -6,6 +10,8 @@
 
 /* Below this round-trip time, a slow start is shorter than the extra chunks may take. */
 #define DISTANT_US 20000
+/* Connections that have carried nothing for this long are closed, or about to be. */
+#define IDLE_MS 5000
 
 /* Returns the number of distant voters, or 0 if any voter is near. The endpoints are borrowed from
  * membership. */
@@ -34,10 +40,19 @@ static size_t find_distant(struct node *node, const struct gossip_configuration 
     return n;
 }
 
-bool node_distant_connect(struct node *node, const struct replica_id *volume,
-                          const struct replica_content_id *content)
+bool file_distant_connect(struct node_files *files, const struct replica_id *volume,
+                          const struct replica_content_id *content, uint64_t offset)
 {
+    struct node *node = files->node;
     struct gossip_member_record voters[GOSSIP_VOTERS_MAX];
+
+    if (content->length <= GOSSIP_SWARM_SMALL_MAX)
+        return false;
+
+    const bool were_idle = node_now_ms() >= files->connected_until_ms;
+    files->connected_until_ms = node_now_ms() + IDLE_MS;
+    if (!were_idle || offset > 0)
+        return false;
 
     /* The data of other volumes does not come from their voters. */
     const struct gossip_volume *record =

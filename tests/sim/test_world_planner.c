@@ -1,0 +1,216 @@
+/* The planner prefetches the files beside a miss, as the reader's view shows them. */
+#include "tag_support.h"
+
+#include "gossip/answer.h"
+#include "replica/merkle.h"
+#include "transfer/swarm.h"
+
+#include <stdio.h>
+
+#define IMAGE  70000 /* A commit carries smaller files to the caches by itself. */
+#define IMAGES 60
+#define SHARD  (4 * REPLICA_CHUNK_SIZE + 1)
+#define SHARDS 4
+#define READ   4 /* files, after which a tree is prefetched */
+
+enum { WRITER = 0, READER = 3, NODES };
+
+static struct test_three three;
+
+/* Files DIRECTORY/00, DIRECTORY/01 and so on. */
+struct files {
+    const char *directory;
+    size_t n;
+    struct replica_content_id contents[IMAGES];
+};
+
+static int begin(void **state)
+{
+    (void)state;
+    test_three_default(&three, 1 /* seed */, NODES);
+    return world_cluster_enable_features(three.world, WRITER, "models");
+}
+
+static int end(void **state)
+{
+    (void)state;
+    test_three_end(&three);
+    return 0;
+}
+
+static const char *path_of(const struct files *files, size_t i)
+{
+    static char text[64];
+
+    snprintf(text, sizeof text, "%s%s%02zu", files->directory, files->directory[0] != '\0' ? "/" : "", i);
+    return text;
+}
+
+/* The first `shared` files are equal in all versions. */
+static struct files publish(const char *directory, size_t n, size_t size, size_t shared, uint64_t version)
+{
+    struct files files = {.directory = directory, .n = n};
+    uint8_t *bytes = malloc(size);
+
+    assert_non_null(bytes);
+    for (size_t i = 0; i < n; i++) {
+        test_fill(bytes, size, 1 + i + (i < shared ? 0 : version * IMAGES));
+        replica_merkle_content(bytes, size, &files.contents[i]);
+        assert_int_equal(
+            world_edit_put(three.world, WRITER, &three.views[WRITER], path_of(&files, i), bytes, size), 0);
+    }
+    free(bytes);
+
+    assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
+    return files;
+}
+
+static struct replica_id open_view(struct replica_view_options options)
+{
+    options.volume = three.volume;
+    options.flags = REPLICA_VIEW_READ_ONLY;
+
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .view_options = options};
+    struct world_call *call = world_call_request(three.world, READER, &request);
+    assert_int_equal(world_call_wait(three.world, call), 0);
+
+    const struct replica_buffer *answer = world_call_answer(call);
+    return GOSSIP_ANSWER(struct gossip_opened, answer->data, answer->size).view;
+}
+
+static struct replica_id open_latest(void)
+{
+    return open_view((struct replica_view_options){0});
+}
+
+/* count: chunks; 0: all. */
+static int miss(struct replica_id view, const struct files *files, size_t i, uint32_t count)
+{
+    const char *path = path_of(files, i);
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH,
+                                                .volume = three.volume,
+                                                .content = files->contents[i],
+                                                .count = count,
+                                                .view = view,
+                                                .read.path = {path, strlen(path)}};
+
+    return world_call_wait(three.world, world_call_request(three.world, READER, &request));
+}
+
+static void read_first(struct replica_id view, const struct files *files, size_t n, uint32_t count)
+{
+    for (size_t i = 0; i < n; i++)
+        assert_int_equal(miss(view, files, i, count), 0);
+    world_run_for(three.world, 3000);
+}
+
+/* The files from `first` on of which the reader has the first chunk. */
+static size_t count_cached(const struct files *files, size_t first)
+{
+    struct replica_contents *contents = gossip_peer_swarm(world_peer(three.world, READER))->contents;
+    size_t n = 0;
+
+    for (size_t i = first; i < files->n; i++)
+        n += replica_contents_has(contents, &files->contents[i],
+                                  (struct replica_piece){REPLICA_PIECE_CHUNK, 0});
+    return n;
+}
+
+static void an_old_view_gets_its_own_small_files(void **state)
+{
+    const struct files old = publish("d", IMAGES, IMAGE, READ, 1 /* version */);
+    const struct replica_id view = open_latest();
+    const struct files new = publish("d", IMAGES, IMAGE, READ, 2 /* version */);
+    (void)state;
+
+    open_latest();
+    read_first(view, &old, READ, 0);
+    assert_int_equal(count_cached(&old, 0), IMAGES);
+    assert_int_equal(count_cached(&new, READ), 0);
+}
+
+static void a_tag_gets_its_own_headers(void **state)
+{
+    const struct files tagged = publish("d", SHARDS, SHARD, 2 /* shared */, 1 /* version */);
+    (void)state;
+
+    assert_int_equal(test_tag_change(&three, WRITER, REPLICA_TAG_CREATE), 0);
+    const struct files new = publish("d", SHARDS, SHARD, 2 /* shared */, 2 /* version */);
+    open_latest();
+
+    read_first(open_view((struct replica_view_options){.version = {REPLICA_VIEW_TAG, "t"}}), &tagged, 2, 1);
+    assert_int_equal(count_cached(&tagged, 0), SHARDS);
+    assert_int_equal(count_cached(&new, 2), 0);
+}
+
+static void equal_shards_lead_to_the_directory_that_is_read(void **state)
+{
+    const struct files a = publish("a", SHARDS, SHARD, 2 /* shared */, 1 /* version */);
+    const struct files b = publish("b", SHARDS, SHARD, 2 /* shared */, 2 /* version */);
+    (void)state;
+
+    read_first(open_latest(), &b, 2, 0);
+    assert_int_equal(count_cached(&b, 2), 1);
+    assert_int_equal(count_cached(&a, 2), 0);
+}
+
+static void a_view_of_a_subdirectory_gets_its_small_files(void **state)
+{
+    const struct files a = publish("a", IMAGES, IMAGE, READ, 1 /* version */);
+    struct files b = publish("b", IMAGES, IMAGE, READ, 2 /* version */);
+    (void)state;
+
+    b.directory = "";
+    read_first(open_view((struct replica_view_options){.sub = {"b", 1}}), &b, READ, 0);
+    assert_int_equal(count_cached(&b, 0), IMAGES);
+    assert_int_equal(count_cached(&a, READ), 0);
+}
+
+static void the_views_of_one_snapshot_are_planned_together(void **state)
+{
+    const struct files files = publish("d", IMAGES, IMAGE, 0, 1 /* version */);
+    (void)state;
+
+    open_latest();
+    world_run_for(three.world, 3000);
+    for (size_t i = 0; i < READ; i++)
+        assert_int_equal(miss(open_latest(), &files, i, 0), 0);
+    world_run_for(three.world, 3000);
+    assert_int_equal(count_cached(&files, 0), IMAGES);
+}
+
+/* The simulator checks the planner's invariants after each step. */
+static void a_pass_goes_on_after_its_sources_were_unreachable(void **state)
+{
+    const struct files files = publish("d", IMAGES, IMAGE, 0, 1 /* version */);
+    const struct replica_id view = open_latest();
+    (void)state;
+
+    for (size_t i = 0; i < READ; i++)
+        assert_int_equal(miss(view, &files, i, 0), 0);
+    world_link_isolate(three.world, READER);
+    assert_int_equal(miss(view, &files, IMAGES - 1, 0), REPLICA_E_UNAVAILABLE);
+    world_run_for(three.world, 5000);
+    assert_in_range(count_cached(&files, 0), READ, IMAGES / 2);
+
+    world_link_rejoin(three.world, READER);
+    world_run_for(three.world, 10000);
+    assert_int_equal(miss(view, &files, IMAGES - 2, 0), 0);
+    world_run_for(three.world, 3000);
+    assert_int_equal(count_cached(&files, 0), IMAGES);
+}
+
+#define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        TEST(an_old_view_gets_its_own_small_files),
+        TEST(a_tag_gets_its_own_headers),
+        TEST(equal_shards_lead_to_the_directory_that_is_read),
+        TEST(a_view_of_a_subdirectory_gets_its_small_files),
+        TEST(the_views_of_one_snapshot_are_planned_together),
+        TEST(a_pass_goes_on_after_its_sources_were_unreachable),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}

@@ -110,6 +110,7 @@ foreach(source ${SIM_TESTS})
 endforeach()
 target_link_options(test_world_replace PRIVATE LINKER:--wrap=replica_kv_get LINKER:--wrap=replica_kv_cursor_open)
 target_compile_definitions(test_saved_plans_object PRIVATE PLANS="${CMAKE_CURRENT_SOURCE_DIR}/sim/plans")
+target_compile_definitions(test_world_loaders_object PRIVATE TRACES="${CMAKE_CURRENT_SOURCE_DIR}/bench/loaders")
 
 # Optimising a test's own code takes longer than running it.
 if(REMORA_FUZZ)

@@ -101,7 +101,18 @@ struct swarm_job *swarm_import_new_job(struct gossip_swarm *swarm, const struct 
     job->content = fetch->content;
     job->download.volume = *swarm_import_volume(swarm, fetch);
     SWARM_MOVE(job, link, state == SWARM_JOB_QUEUED ? &swarm->imports->queued : &swarm->imports->jobs);
+    swarm_import_set_places(job, state == SWARM_JOB_QUEUED ? 0 : 1);
     return job;
+}
+
+/* Every step asks for the free places, and a fast link has hundreds of jobs, so their sum is kept. */
+void swarm_import_set_places(struct swarm_job *job, uint32_t places)
+{
+    struct swarm_imports *imports = job->swarm->imports;
+    assert(imports->places >= job->places);
+
+    imports->places = imports->places - job->places + places;
+    job->places = places;
 }
 
 void swarm_import_free_job(struct swarm_job *job)
@@ -110,6 +121,7 @@ void swarm_import_free_job(struct swarm_job *job)
     if (job->is_listed)
         replica_table_remove(&job->swarm->imports->blocks, &job->node);
     SWARM_MOVE(job, link, NULL);
+    swarm_import_set_places(job, 0);
     replica_buffer_close(&job->download.prefix);
     free(job->extents);
     free(job->listed);
@@ -255,6 +267,7 @@ static void probe(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
         return;
     swarm->imports->probe_ms = swarm->now_ms + PROBE_MS;
     job->is_abandoned = true;
+    swarm_import_set_places(job, 0);
     job->download.object = location->object;
     job->download.size = 1;
     if ((fetch->origin != NULL && !swarm_import_add_extent(job, &first)) ||
@@ -504,6 +517,7 @@ static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)
                  "cannot read %s/%s: the bucket has sent no data for %u s, or no voter has signed its URL",
                  entry == NULL ? "" : entry->bucket.address, key, swarm->options.stalled_ms / 1000);
     job->is_abandoned = true;
+    swarm_import_set_places(job, 0);
     skip_bucket(swarm, job);
     if (job->is_small)
         swarm_import_small_release(job, &answer);

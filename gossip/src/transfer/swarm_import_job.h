@@ -57,6 +57,7 @@ struct swarm_job {
     enum swarm_job_state state;
     bool is_small, is_listed;
     bool is_abandoned; /* No fetch waits for it: it is a probe, or the bucket was silent for too long. */
+    uint32_t places;   /* that it takes in the window */
     uint64_t began_ms;
     struct bucket_download download;
     struct replica_extent *extents;
@@ -113,6 +114,7 @@ struct swarm_imports {
     struct bucket_reader *reader;
     struct bucket_locator locator;
     struct replica_list jobs, queued; /* jobs */
+    uint32_t places;                  /* of all jobs */
     struct replica_list large;        /* imports that may have something to start */
     struct replica_list small;        /* fetches, by their `timer`, that have not chosen a source yet */
     struct replica_table blocks;      /* the jobs of small contents that further fetches may join */
@@ -153,6 +155,8 @@ bool swarm_import_add_writer(struct gossip_swarm *swarm, struct swarm_fetch *fet
 struct swarm_job *swarm_import_new_job(struct gossip_swarm *swarm, const struct swarm_fetch *fetch,
                                        enum swarm_job_state state);
 void swarm_import_free_job(struct swarm_job *job);
+/* A job takes one place in the window, unless it is queued or abandoned, or asks for a lease on several ranges. */
+void swarm_import_set_places(struct swarm_job *job, uint32_t places);
 /* These return false if the call could not be made. Callbacks get the job as their context. */
 bool swarm_import_add_extent(struct swarm_job *job, const struct replica_extent *extent);
 bool swarm_import_download(struct swarm_job *job, bucket_done_fn *done);

@@ -20,6 +20,7 @@
 #define PAGES_AHEAD     2
 #define BUSY_FACTOR     8
 #define LAGGING_FACTOR  4  /* This node has so many times as many chunks as a lessee that lags. */
+#define LEASES_PER_WINDOW 16 /* A wide window is then 3 % empty on average. */
 #define SCANNED_WORDS   64 /* of one wanted range */
 
 _Static_assert(GOSSIP_SWARM_SOURCES_MAX <= BUCKET_LEASE_STORES_MAX, "a request names all holders");
@@ -512,6 +513,8 @@ static void request_lease(struct plan *plan, uint32_t jobs, uint32_t patience_ms
         return;
     }
     *job->request = *request;
+    /* The request counts with all that it may be granted. */
+    swarm_import_set_places(job, (request->most + SWARM_IMPORT_CHUNKS - 1) / SWARM_IMPORT_CHUNKS);
     job->import = fetch->import;
     fetch->import->awaited = job;
 }
@@ -653,6 +656,11 @@ void swarm_import_large_pump(struct gossip_swarm *swarm)
 {
     struct replica_list *due = &swarm->imports->large;
     const uint32_t window = swarm_import_pace_window(swarm);
+
+    /* A lease and its URLs cost two round trips, whatever their size. On a fast link, thousands of downloads
+     * end each second, and asking after each would keep the event loops of this node and the voters busy. */
+    const uint32_t batch = window > GOSSIP_WINDOW_USUAL ? window / LEASES_PER_WINDOW : 1;
+
     for (uint32_t pass = 0; pass < 2; pass++) {
         const bool is_urgent = pass == 0;
         size_t n = 0;
@@ -662,7 +670,7 @@ void swarm_import_large_pump(struct gossip_swarm *swarm)
                 break;
             if (swarm_fetch_is_urgent(fetch) != is_urgent)
                 continue;
-            if (swarm_import_pace_free(swarm, window + (is_urgent ? URGENT_EXTRA : 0)) == 0)
+            if (swarm_import_pace_free(swarm, window + (is_urgent ? URGENT_EXTRA : 0)) < batch)
                 break;
             if (plan_fetch(swarm, fetch))
                 replica_list_remove(due, &import->due);

@@ -67,17 +67,10 @@ uint32_t swarm_import_pace_ahead(const struct gossip_swarm *swarm, const struct 
            (1 + swarm->imports->pace.importers);
 }
 
-/* A request for a lease counts with all that it may be granted. */
 uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t window)
 {
-    const struct replica_list *jobs = &swarm->imports->jobs;
-    uint32_t used = 0;
-    REPLICA_LIST_EACH (const struct swarm_job, job, jobs, link)
-        if (job->request != NULL)
-            used += (job->request->most + SWARM_IMPORT_CHUNKS - 1) / SWARM_IMPORT_CHUNKS;
-        else
-            used += !job->is_abandoned;
-    return (uint32_t)replica_excess(replica_min(window, swarm->imports->pace.window.limit), used);
+    const struct swarm_imports *imports = swarm->imports;
+    return (uint32_t)replica_excess(replica_min(window, imports->pace.window.limit), imports->places);
 }
 
 /* Nodes that begin together share the first window, because the bucket's link may be no faster than one of theirs. */

@@ -504,6 +504,7 @@ static void start_queued(struct gossip_swarm *swarm)
                                                   : swarm_import_pace_small_window(swarm)) == 0)
             return;
         SWARM_MOVE(job, link, &imports->jobs);
+        swarm_import_set_places(job, 1);
         if (fetch == NULL || !request_lease(job))
             end_job(job);
     }

@@ -29,7 +29,7 @@ struct fanout_costs {
     uint32_t read;  /* The program reads through FUSE. */
     uint32_t local; /* The program reads with passthrough, which costs the mount nothing. */
                     /* Microseconds, on the single threads. */
-    uint32_t loop;  /* For each event of the swarm, and for each message or upload that results from it. */
+    uint32_t loop;  /* For each event of the swarm, and for each message, upload or download that results. */
     uint32_t part;  /* On the loop, for each further message in a batch, at each end. */
     uint32_t transport; /* ZeroMQ and the transport's own thread, for each message, at each end. */
 };

@@ -3,6 +3,7 @@
 #include "bucket/read/bucket_lease.h"
 #include "bucket/read/bucket_read.h"
 #include "fanout/inside.h"
+#include "gossip/bucket_window.h"
 #include "transfer/swarm.h"
 
 /* The swarm takes it for its module bucket, and for that module's reader. */
@@ -102,6 +103,7 @@ static int read_start(struct bucket_reader *reader, struct bucket_download *down
     if (download->extents_n == 0) /* A probe is not answered. */
         return 0;
     add_call(client, download->done, download->context)->extent = extent;
+    cpu_loop(client->fan, client->node, client->fan->now_ns);
     sender_upload(
         client->fan, 0, client->node,
         &(struct gossip_upload){.content = extent->content,
@@ -129,6 +131,11 @@ void origin_written(struct fan *fan, uint32_t node, const struct segment *segmen
                                                              .call = call});
             return;
         }
+}
+
+bool origin_is_crowded(const struct fan *fan, uint32_t node)
+{
+    return fan->origin->clients[node].calls.n > GOSSIP_WINDOW_USUAL;
 }
 
 /* Leases */

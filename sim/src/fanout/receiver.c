@@ -74,7 +74,9 @@ static void add_to_report(struct fan *fan, struct connection *connection, uint32
     else
         connection->unreported.following++;
     connection->unreported.size += size;
-    if (code != 0 || segment->ends_run || is_bucket(fan, connection->from) ||
+
+    const bool is_each_reported = is_bucket(fan, connection->from) && !origin_is_crowded(fan, connection->to);
+    if (code != 0 || segment->ends_run || is_each_reported ||
         fan->now_ns >= connection->reported_ns + (uint64_t)GOSSIP_RUN_REPORT_MS * NS_PER_MS)
         receiver_report(fan, connection);
     if (segment->ends_run)

@@ -9,6 +9,7 @@
 #include "backends/bucket/task.h"
 
 #include "backends/bucket/origin.h"
+#include "gossip/bucket_window.h"
 #include "gossip/origin_order.h"
 #include "platform/process/loop_lazy.h"
 #include "replica/contents_buffer.h"
@@ -42,6 +43,7 @@ struct download {
     uint64_t end; /* of the range in the object */
     bool is_repeated, has_ended;
     bool is_copied; /* from the order's donor */
+    uint64_t quiet_until_ms; /* Chunks that arrive until then are reported together, when the order ends. */
 
     /* These belong to the thread that stores pieces. */
     struct slot_cursor next, first_wrong;
@@ -116,7 +118,12 @@ static bool continues_run(const struct stored_run *run, const struct stored_run 
 static void post_report(struct download *download, const struct stored_run *run)
 {
     struct node_loop *loop = download->task->orders->host.loop;
+    assert(!download->is_posted);
 
+    if (run->bytes == REPLICA_CHUNK_SIZE && node_now_ms() < download->quiet_until_ms)
+        return;
+
+    download->is_posted = true;
     if (run->bytes == REPLICA_CHUNK_SIZE)
         node_loop_post_lazily(loop, &download->post);
     else
@@ -139,7 +146,6 @@ static int add_run(struct download *download, const struct stored_run *run)
     }
     if (!download->is_posted)
         post_report(download, run);
-    download->is_posted = true;
     pthread_mutex_unlock(&download->mutex);
     return rv;
 }
@@ -162,8 +168,12 @@ static void end_download(struct node_bucket_task *task)
     if (download->has_wrong)
         fail_as_damaged(task, "the object has wrong bytes, because it was changed or damaged");
     download->has_ended = true;
-    if (!download->is_posted)
-        free_download(download);
+
+    /* No other thread uses the download any more. Its last report also frees it. */
+    if (!download->is_posted) {
+        download->is_posted = true;
+        node_loop_post(task->orders->host.loop, &download->post);
+    }
 }
 
 /* Storing, off the loop */
@@ -430,6 +440,12 @@ void node_bucket_download_begin(struct node_bucket_task *task)
                                   .end = drop_overlaps(task->order),
                                   .mutex = PTHREAD_MUTEX_INITIALIZER,
                                   .post = {.call = report_runs, .context = download}};
+
+    /* Only a fast link has this many requests in flight. A step for each chunk would then take most of the
+     * event loop's time, and gain nothing, because readers are far behind the newest requests. */
+    if (task->orders->tasks.n > GOSSIP_WINDOW_USUAL)
+        download->quiet_until_ms = node_now_ms() + GOSSIP_RUN_REPORT_MS;
+
     if (task->order->origin != NULL && task->order->origin->donor.length > 0)
         node_bucket_task_run(task, task->orders->host.movers, copy_from_donor, end_copy);
     else if (download->end > 0)

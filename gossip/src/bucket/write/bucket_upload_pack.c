@@ -14,6 +14,10 @@
 #define HEAD_OBJECTS 8
 /* The objects of a huge content grow, so that it has about this many locations at most. */
 #define CONTENT_OBJECTS_MAX 16384
+/* While the voters are busy, objects grow until a PUT takes this many times as long as the wait for its URL, … */
+#define PUT_PER_URL_WAIT 32
+/* … but only to this multiple of the setting. */
+#define BUSY_GROWTH_MAX     4
 #define PAGE_READS          8 /* what reading and scanning a page of ids costs */
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
@@ -28,9 +32,20 @@ uint64_t bucket_upload_pack_bytes(const struct bucket_span *span)
         &(struct replica_extent){.content = span->content, .first = span->first, .count = span->count});
 }
 
+/* An object costs the voters the same work whatever its size, so dozens of writers on fast links would saturate
+ * their event loops. A voter signs a URL without asking the bucket, so the wait for one shows its queue. Large
+ * objects are not the rule, because a lone writer's window opens sooner with small ones. */
+static uint64_t choose_usual_size(const struct gossip_bucket *bucket, const struct packer *packer)
+{
+    const uint64_t setting = bucket->options.object_bytes;
+    const uint64_t wanted = packer->put_bytes_per_ms * packer->url_wait_ms * PUT_PER_URL_WAIT;
+
+    return clamp(wanted, setting, BUSY_GROWTH_MAX * setting);
+}
+
 static uint64_t choose_size(const struct gossip_bucket *bucket, const struct packer *packer, uint64_t length)
 {
-    const uint64_t usual = bucket->options.object_bytes;
+    const uint64_t usual = choose_usual_size(bucket, packer);
     const uint64_t wanted = packer->objects_n < HEAD_OBJECTS ? 0 : packer->left_bytes / TAIL_OBJECTS;
     const uint64_t size = clamp(wanted, clamp(usual, 0, OBJECT_BYTES_MIN), usual);
     return clamp(length / CONTENT_OBJECTS_MAX, clamp(size, 0, REPLICA_OBJECT_DATA_MAX),

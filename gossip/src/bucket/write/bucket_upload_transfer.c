@@ -302,6 +302,8 @@ static int on_put(struct gossip_bucket *bucket, void *context, const struct buck
         return recover(bucket, transfer, answer);
     transfer->stage = TRANSFER_REGISTERING;
     transfer->upload->has_stored = true;
+    transfer->upload->packer.put_bytes_per_ms =
+        transfer->object.size / (bucket->time.now_ms - transfer->put_ms + 1);
     bucket->update->again = true; /* Another object may begin. */
     bucket_upload_note_registering(bucket, transfer->upload);
     return ask_to_register(bucket, transfer);
@@ -332,12 +334,16 @@ static int put(struct gossip_bucket *bucket, struct transfer *transfer, const st
 
 static int on_url(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
+    struct transfer *transfer = context;
     struct bucket_grant grant;
     if (answer->code != 0)
-        return recover(bucket, context, answer);
+        return recover(bucket, transfer, answer);
     if (BUCKET_READ(answer, bucket_wire_grant, &grant) != 0)
-        return fail_malformed(bucket, context);
-    return put(bucket, context, &grant.ticket, grant.url, grant.url_n);
+        return fail_malformed(bucket, transfer);
+
+    if (transfer->asked_ms != 0)
+        transfer->upload->packer.url_wait_ms = bucket->time.now_ms - transfer->asked_ms;
+    return put(bucket, transfer, &grant.ticket, grant.url, grant.url_n);
 }
 
 static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
@@ -347,6 +353,9 @@ static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
                                            bucket_data_key_is_needed(bucket, &transfer->upload->volume->id)};
     memcpy(request.digest, transfer->digest, sizeof request.digest);
     transfer->stage = TRANSFER_ASKING;
+
+    /* Before its first URL, a voter checks that the volume owns its prefix. That wait says nothing of its load. */
+    transfer->asked_ms = transfer->upload->bytes > 0 ? bucket->time.now_ms : 0;
     return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_WRITE_URL), bucket_wire_write_url, &request,
                       on_url, transfer);
 }

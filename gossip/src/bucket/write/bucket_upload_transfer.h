@@ -19,6 +19,8 @@ struct packer {
     struct replica_buffer ids; /* of one page of that span's content; empty: none */
     uint32_t page;
     unsigned fetches; /* of ids, since a page was last read */
+    uint64_t url_wait_ms;      /* that the last URL took to come from a voter */
+    uint64_t put_bytes_per_ms; /* of the last PUT */
 };
 
 enum transfer_stage {
@@ -37,6 +39,7 @@ struct transfer {
     enum transfer_stage stage;
     bool is_due; /* The stage is not running, and a tick begins it at due_ms. */
     uint64_t due_ms;
+    uint64_t asked_ms;      /* when it last asked for a URL; 0: the wait is not measured */
     uint64_t put_ms;        /* when its last PUT began */
     uint64_t busy_since_ms; /* 0: the last answer was not BUSY */
     unsigned failures;

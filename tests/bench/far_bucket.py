@@ -21,6 +21,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 import bucket_cluster
 import buckets
 import http_servers
+from slow_clock import SlowClock
 
 MIB = 1 << 20
 REQUEST_RATE, GOAL = 90e6, 7e9
@@ -39,8 +40,8 @@ class FarBucket(http_servers.Proxy):
     """Serves the objects with file data itself, at little cost, and passes all other requests on."""
     request_queue_size = 1024
 
-    def __init__(self, upstream: str, latency_s: float, rate: float) -> None:
-        super().__init__(upstream)
+    def __init__(self, upstream: str, latency_s: float, rate: float, address: str = "127.0.0.1") -> None:
+        super().__init__(upstream, address=address)
         self.first_byte_s, self.rate = latency_s, rate
         self.objects: dict[str, list[bytes]] = {}
         self.transfers: list[tuple[float, float, int]] = []  # of caches: the start, the end and the bytes
@@ -93,23 +94,20 @@ def report(name: str, transfers: list[tuple[float, float, int]], scale: int) -> 
 
 def measure(options: argparse.Namespace, stack: contextlib.ExitStack) -> bool:
     top = stack.enter_context(tempfile.TemporaryDirectory())
-    subprocess.run(["cc", "-O2", "-shared", "-fPIC", "-o", f"{top}/clock.so", HERE / "slow_clock.c"], check=True)
-    clock = stack.enter_context(open(f"{top}/clock", "wb", buffering=0))
-    clock.write(struct.pack("q", 1 << 62))
-    slow = {"LD_PRELOAD": f"{top}/clock.so", "SLOW_CLOCK_FILE": clock.name, "SLOW_CLOCK_FACTOR": str(options.scale)}
+    clock = SlowClock(top, options.scale)
     server = stack.enter_context(buckets.Minio())
     bucket = stack.enter_context(FarBucket(server.url, options.latency / 1000 * options.scale, REQUEST_RATE / options.scale))
-    cluster = stack.enter_context(bucket_cluster.BucketCluster(1, server=server, endpoint=bucket.url, environments={1: slow}))
+    cluster = stack.enter_context(bucket_cluster.BucketCluster(1, server=server, endpoint=bucket.url, environments={1: clock.environment}))
     cluster.create("v")
     writer, reader = nodes = [cluster.add(name, "--zone", name, *options.settings) for name in ("writer", "reader")]
     for node in nodes:  # In a zone of its own, the reader prefers the bucket to the writer.
-        node.environment = {"AWS_ENDPOINT_URL": bucket.url, **slow}
+        node.environment = {"AWS_ENDPOINT_URL": bucket.url, **clock.environment}
         node.start().wait_cluster()
         node.cli("mount", "v", f"{top}/{node.name}")
         stack.callback(subprocess.run, ["umount", "-l", f"{top}/{node.name}"], check=False)
     for node in cluster.nodes:
         stack.callback(node.kill)
-    os.pwrite(clock.fileno(), struct.pack("q", time.monotonic_ns() + 10_000_000), 0)
+    clock.begin()
 
     with open(f"{top}/writer/model", "wb", buffering=0) as file:
         file.writelines(struct.pack("q", i) + NOISE for i in range(options.size))

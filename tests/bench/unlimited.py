@@ -3,32 +3,11 @@ import contextlib
 import os
 from typing import Any
 
-import remora
-from bucket import JuiceFs, bucket_cluster, can_run_juicefs, cold_caches, is_installed, remora_mounts, warm
-from measure import GIB, SpeedAndCost, Work, seconds
-from mounted import read_blocks
-from yardsticks import make_file
+from bucket import JuiceFs, bucket_cluster, can_run_juicefs, remora_mounts, warm
+from measure import GIB, SpeedAndCost, Work
 
 MIB = 1 << 20
-LOOP_THREAD = "remora-node"
-
-
-class LoopCost:
-    """The event loop takes at most this CPU time for a GiB."""
-
-    def __init__(self, limit_s: float) -> None:
-        self.limit_s = limit_s
-
-    def __str__(self) -> str:
-        return f"event loop ≤ {seconds(self.limit_s)} per GiB"
-
-    def judge(self, work: Work) -> tuple[str, bool]:
-        cost_s = work.threads[LOOP_THREAD] / (len(work.times) * work.size / GIB)
-        return seconds(cost_s), cost_s <= self.limit_s
-
-
 UPLOAD_GOAL = SpeedAndCost(1 / 1.15, 1.7)  # Remora also keeps a copy of the file.
-LOOP_GOAL = LoopCost(0.08)  # At 100 Gbit/s, a GiB arrives in 0.086 s.
 
 
 def write_durably(top: str, blocks: list[bytes]) -> None:
@@ -68,31 +47,4 @@ def juicefs_upload(bench: Any) -> None:
                 upload_once(work, blocks, has_credentials)
 
 
-def read_cold(bench: Any, cluster: remora.Cluster, source: str, size: int) -> None:
-    with bench.work(f"event loop: cold read from {source}", LOOP_GOAL, size=size) as work:
-        for _ in work.pairs():
-            with remora_mounts(cluster, 1, "--read-only") as ([reader], [top]):
-                with warm(cluster, 2 * size), work.ours(reader):
-                    read_blocks(f"{top}/f")
-
-
-def event_loop(bench: Any) -> None:
-    """CPU time of a new node's event loop, while a program reads 1 GiB from a bucket and from a peer"""
-    import buckets
-    if not is_installed("event-loop", "minio"):
-        return
-
-    size = bench.scaled(GIB)
-    with buckets.Minio() as server, bucket_cluster(server) as cluster:
-        source = make_file(f"{cluster.directory}/source", size)
-        with cold_caches(cluster, 1, has_credentials=True) as [writer]:
-            writer.cli("put", "v", source, "/f")
-        read_cold(bench, cluster, "a bucket", size)
-
-        cluster[1].cli("volume", "delete", "v", "--yes")
-        cluster[1].cli("volume", "create", "v")
-        cluster[1].cli("put", "v", source, "/f")
-        read_cold(bench, cluster, "a peer", size)
-
-
-ROWS = {"juicefs-upload": juicefs_upload, "event-loop": event_loop}
+ROWS = {"juicefs-upload": juicefs_upload}

@@ -127,8 +127,9 @@ class Proxy(Server):
     latency_s is added to each request. connection_rate limits each connection and total_rate all of them, in bytes per second."""
     FAULTS = ("503", "cut_response", "wrong_response", "cut_request", "wrong_request")
 
-    def __init__(self, upstream, latency_s=0, connection_rate=None, total_rate=None, certificate=None):
-        super().__init__(certificate)
+    def __init__(self, upstream, latency_s=0, connection_rate=None, total_rate=None, certificate=None,
+                 address="127.0.0.1"):
+        super().__init__(certificate, address)
         self.upstream = urllib.parse.urlsplit(upstream)
         self.latency_s, self.connection_rate, self.total = latency_s, connection_rate, Pace(total_rate)
         self.faults = collections.defaultdict(collections.deque)

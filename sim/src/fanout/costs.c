@@ -6,8 +6,11 @@
 
 /* From `tests/bench/fanout_predict.py --calibrate --runs 3` on two virtual cores of an AMD EPYC with SHA extensions, with Linux 7.3
  * and the stores on tmpfs. `send` and `receive` are the CPU times of the bulk threads while three readers saturate the cores.
- * `loop` and `transport` are the CPU times of those threads with three readers at 1 Gbit/s, divided by the number of events
- * that the simulator charges in the same case. All include the kernel's time.
+ * All costs include the kernel's time.
+ *
+ * `loop` and `transport` are from `tests/bench/fast_loop.sh` on two virtual cores of a Xeon of 2.6 GHz. They
+ * are the CPU times of those threads while three nodes read through mounts at 100 Gbit/s, divided by the number
+ * of events that the simulator charges in the same case.
  *
  * `locked` is the CPU time of pwrite on ext4 with large folios, and `unlocked` the additional time for writing the same file
  * through mappings. With pages of 4 KiB, they are 500 and 560.
@@ -28,9 +31,9 @@ const struct fanout_costs FANOUT_COSTS_MEASURED = {
     .mount = 270,
     .read = 490,
     .local = 90,
-    .loop = 42,
+    .loop = 57,
     .part = 3,
-    .transport = 106,
+    .transport = 118,
 };
 
 #define COST_MAX 1000000

@@ -1,7 +1,8 @@
 #!/bin/sh
-# N caches commit a shard each at once, to three voters. Real nodes, a network namespace for each, links shaped in both directions.
+# N caches commit a shard each at once, to three voters, and N other caches then fetch one each. Real nodes, a
+# network namespace for each, links shaped in both directions.
 #
-#   sudo tests/bench/shards.sh N SIZE RATE [--no-bucket]     SIZE in MiB, RATE in Mbit/s
+#   sudo tests/bench/shards.sh N SIZE RATE [OPTION…]     SIZE in MiB, RATE in Mbit/s; --help names the options
 #
 # As with fanout.sh, everything lives in the namespaces of this process tree, so nothing is left however it ends.
 set -eu

@@ -22,6 +22,7 @@ struct body {
     struct replica_buffer bytes;    /* With borrows_data, they end before the pieces. */
     struct replica_extent *extents; /* the pieces that the uploader put after its own bytes */
     size_t extents_n;
+    bool is_hollow;                             /* Its pieces have no bytes (sim/hollow.h). */
     bool is_false;                              /* A liar has changed the pieces. */
     struct gossip_bucket_encryption encryption; /* The bytes stay plaintext. */
 };

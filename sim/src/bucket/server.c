@@ -38,7 +38,7 @@ static int get(struct world_bucket *bucket, const struct request *request, const
         return REPLICA_E_TOOBIG;
     if (memcmp(&request->encryption, &body->encryption, sizeof body->encryption) != 0)
         return get_with_other_key(request, body, out);
-    if (size > 0)
+    if (size > 0 && !(body->is_hollow && request->operation == GOSSIP_BUCKET_FETCH))
         objects_read(bucket, body, request->offset, size, out);
     return 0;
 }

@@ -12,8 +12,10 @@
 #include "replica/contents_buffer.h"
 #include "replica/contents_origin.h"
 #include "replica/error.h"
+#include "replica/number.h"
 #include "replica/object_head.h"
 #include "replica/pack.h"
+#include "world/hollow.h"
 #include "world/inside.h"
 #include "world/origin.h"
 
@@ -89,18 +91,38 @@ static void destroy(struct transfer *transfer)
     free(transfer);
 }
 
+/* An object has either only hollow pieces, or none. */
+static bool is_hollow(const struct transfer *transfer)
+{
+    return transfer->order->extents_n > 0 && hollow_is(&transfer->order->extents[0].content);
+}
+
+static uint64_t segment_bytes(const struct transfer *transfer, const struct lane *lane)
+{
+    if (is_hollow(transfer))
+        return hollow_flow_segment_bytes(lane);
+
+    /* A segment takes at least a millisecond, which must not limit a fast link. */
+    const uint64_t fastest = replica_max(bucket_of(transfer)->options.bytes_per_s, lane->bytes_per_s);
+    return fastest == 0 ? UINT64_MAX : SEGMENT_BYTES + fastest / 250;
+}
+
+/* Hollow data is there to be timed, so the fractions of a millisecond that its segments take must add up. */
+static uint64_t ms_at_rate(const struct transfer *transfer, uint64_t size, uint64_t rate)
+{
+    const uint64_t before = is_hollow(transfer) ? transfer->passed : 0;
+    return (before + size) * 1000 / rate - before * 1000 / rate;
+}
+
 /* Passes the next segment of `total` bytes, counts it, and plans the same stage again. False: all have passed. */
 static bool pass_segment(struct transfer *transfer, struct lane *lane, uint64_t total, uint64_t *counter)
 {
     const uint64_t rate = bucket_of(transfer)->options.bytes_per_s, now_ms = transfer->world->now_ms;
-    const uint64_t fastest = rate > lane->bytes_per_s ? rate : lane->bytes_per_s;
-    /* A segment takes at least a millisecond, which must not limit a fast link. */
-    const uint64_t segment = fastest == 0 ? total : SEGMENT_BYTES + fastest / 250;
-    const uint64_t size = total - transfer->passed < segment ? total - transfer->passed : segment;
+    const uint64_t size = replica_min(total - transfer->passed, segment_bytes(transfer, lane));
     if (size == 0)
         return false;
     const uint64_t link_ms = link_lane_pass(lane, now_ms, size);
-    const uint64_t rate_ms = rate == 0 ? now_ms : now_ms + size * 1000 / rate;
+    const uint64_t rate_ms = rate == 0 ? now_ms : now_ms + ms_at_rate(transfer, size, rate);
     transfer->passed += size;
     *counter += size;
     plan(transfer, transfer->stage, link_ms > rate_ms ? link_ms : rate_ms);
@@ -125,8 +147,33 @@ static void write_leaf_ids(const struct gossip_bucket_order *order, struct repli
     }
 }
 
+/* Its own bytes are the object's index, which names the pieces. So their hash stands for the whole body. */
+static int make_hollow_body(struct transfer *transfer)
+{
+    const struct gossip_bucket_order *order = transfer->order;
+    struct replica_buffer index = {0};
+
+    replica_buffer_append(&index, order->bytes.data, order->bytes.size);
+    struct body *body = objects_body_new(&index, order->extents, order->extents_n);
+    body->is_hollow = true;
+    body->encryption = order->encryption;
+    transfer->request.body = body;
+
+    for (size_t i = 0; i < order->extents_n; i++) {
+        const struct replica_extent *extent = &order->extents[i];
+        assert(hollow_is(&extent->content));
+        if (replica_contents_state(node_of(transfer)->contents, &extent->content) < REPLICA_CONTENTS_FILLED)
+            return REPLICA_E_ABSENT;
+        body->size += replica_extent_size(extent);
+    }
+    return 0;
+}
+
 static int make_body(struct transfer *transfer)
 {
+    if (is_hollow(transfer))
+        return make_hollow_body(transfer);
+
     const struct gossip_bucket_order *order = transfer->order;
     struct node *node = node_of(transfer);
     struct replica_buffer bytes;
@@ -422,6 +469,26 @@ static bool store_piece(struct transfer *transfer, const struct replica_extent *
     return false;
 }
 
+/* As store_piece. */
+static bool store_hollow_piece(struct transfer *transfer, const struct replica_extent *part)
+{
+    struct replica_contents *contents = node_of(transfer)->contents;
+    struct gossip_peer_event step = {.kind = GOSSIP_PEER_EVENT_PIECE,
+                                     .source = GOSSIP_BUCKET_SOURCE,
+                                     .content = part->content,
+                                     .piece = replica_extent_piece(part->content.length, part->first),
+                                     .bytes = replica_extent_size(part)};
+
+    if (replica_contents_has(contents, &part->content, step.piece) ||
+        replica_contents_begin(contents, &part->content) != 0 ||
+        hollow_store_write(contents, &part->content, step.piece) != 0)
+        return true;
+
+    plan(transfer, RECEIVING, transfer->world->now_ms);
+    shell_step(transfer->world, transfer->node, &step);
+    return false;
+}
+
 /* Stores the pieces that have arrived. The result is that of store_piece. */
 static bool store_pieces(struct transfer *transfer)
 {
@@ -435,7 +502,9 @@ static bool store_pieces(struct transfer *transfer)
             transfer->extent++;
             transfer->slot = 0;
         }
-        if (!store_piece(transfer, &part))
+        const bool goes_on =
+            is_hollow(transfer) ? store_hollow_piece(transfer, &part) : store_piece(transfer, &part);
+        if (!goes_on)
             return false;
     }
     return true;
@@ -447,7 +516,8 @@ static void receive(struct transfer *transfer)
     const bool fetches = transfer->request.operation == GOSSIP_BUCKET_FETCH;
     if (fetches && !store_pieces(transfer))
         return;
-    if (pass_segment(transfer, &node->down, transfer->data.size, &node->bucket.traffic.received_bytes))
+    const uint64_t size = is_hollow(transfer) ? transfer->request.size : transfer->data.size;
+    if (pass_segment(transfer, &node->down, size, &node->bucket.traffic.received_bytes))
         return;
     if (fetches && transfer->code == 0 && transfer->extent < transfer->order->extents_n)
         transfer->code = REPLICA_E_MISMATCH;

@@ -104,7 +104,7 @@ static bool was_located(struct place place, const struct replica_content_id *con
 
 static bool has_bytes(const struct node *node, const struct replica_content_id *content)
 {
-    return replica_contents_state(node->disk.contents, content) >= REPLICA_CONTENTS_FILLED;
+    return replica_contents_state(node->contents, content) >= REPLICA_CONTENTS_FILLED;
 }
 
 /* A node that is down cannot be asked, and one that has lost data to a fault is among the minority that may. */

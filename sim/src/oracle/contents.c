@@ -97,7 +97,7 @@ void contents_announced(struct world *world, size_t node, const struct gossip_se
                         const uint8_t *bytes)
 {
     const struct node *at = &world->nodes[node];
-    struct replica_contents *contents = at->disk.contents;
+    struct replica_contents *contents = at->contents;
     struct replica_content_id content;
     struct replica_pack_reader reader;
     size_t fields;

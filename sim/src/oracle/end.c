@@ -244,7 +244,7 @@ static int walk_entry(void *context, struct replica_path name, const struct repl
     memcpy(walk->path + size, name.text, name.size);
     walk->path[size + name.size] = '\0';
     if (version->entry.kind == REPLICA_KIND_FILE && blob->kind == REPLICA_BLOB_CONTENT &&
-        replica_contents_state(walk->world->nodes[walk->node].disk.contents, &blob->content) <
+        replica_contents_state(walk->world->nodes[walk->node].contents, &blob->content) <
             REPLICA_CONTENTS_FILLED &&
         !oracle_bucket_covers(walk->volume, &blob->content) && !replica_contents_origin_is(&blob->content))
         strcpy(walk->lacks, walk->path);

@@ -141,9 +141,10 @@ static int check_bytes(void *context, const struct replica_op *op)
     if (content == NULL)
         return 0;
     oracle_bucket_held(check->world, check->node, check->volume, content);
-    const struct disk *disk = &check->world->nodes[check->node].disk;
-    if ((replica_contents_state(disk->contents, content) >= REPLICA_CONTENTS_FILLED &&
-         !replica_contents_deferred_is(disk->contents, content)) ||
+    const struct node *node = &check->world->nodes[check->node];
+    const struct disk *disk = &node->disk;
+    if ((replica_contents_state(node->contents, content) >= REPLICA_CONTENTS_FILLED &&
+         !replica_contents_deferred_is(node->contents, content)) ||
         is_replaced(check, op) || is_replaced_by_replay(check, *op) ||
         oracle_bucket_covers(check->replica, content) ||
         oracle_excuse(check->world, WORLD_EXCUSE_HELD_BEFORE_REPLAY, is_located_by_replay(check, *content)))

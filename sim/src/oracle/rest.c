@@ -71,8 +71,8 @@ static bool has_cluster(const struct gossip_peer *peer)
 static bool has_no_copy(const struct world *world, const struct replica_content_id *content)
 {
     for (size_t i = 0; i < world->options.nodes; i++)
-        if (world->nodes[i].disk.contents != NULL &&
-            replica_contents_state(world->nodes[i].disk.contents, content) >= REPLICA_CONTENTS_FILLED)
+        if (world->nodes[i].contents != NULL &&
+            replica_contents_state(world->nodes[i].contents, content) >= REPLICA_CONTENTS_FILLED)
             return false;
     return true;
 }

@@ -8,6 +8,7 @@ const struct verb VERBS[] = {
     {"mutants", "disable each safeguard in turn, and report which check detects it", verb_mutants},
     {"age", "simulate a fleet of sidecars that come and go, and check that nothing is left", verb_age},
     {"fanout", "simulate many nodes fetching one file, and compare with the lower bound", verb_fanout},
+    {"writers", "simulate many nodes saving a checkpoint, and others resuming from it", verb_writers},
     {"speed", "measure events and seeds per second, and memory", verb_speed},
     {"table", "compare the simulation with published results of other systems", verb_table},
     {0},

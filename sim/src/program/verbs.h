@@ -19,6 +19,7 @@ int verb_run(int argc, char **argv);
 int verb_shrink(int argc, char **argv);
 int verb_replay(int argc, char **argv);
 int verb_fanout(int argc, char **argv);
+int verb_writers(int argc, char **argv);
 int verb_speed(int argc, char **argv);
 int verb_table(int argc, char **argv);
 

@@ -15,6 +15,7 @@
  *   draw.c     chance
  *   clock.c    what a node thinks the time is
  *   network.c  messages and pieces under way
+ *   hollow*.c  files without bytes
  *   link.c     what happens between two nodes
  *   nat.c      nodes that cannot be dialled
  *   connection.c  the transport's connections, in a world that has such nodes
@@ -60,7 +61,9 @@ enum event_kind {
     EVENT_MESSAGE,
     EVENT_PIECE, /* bytes of a piece arrived */
     EVENT_UPLOADED,
-    EVENT_SYNCED, /* the log, with the contents */
+    EVENT_FLOW,         /* the next segment of an upload of hollow pieces */
+    EVENT_FLOW_ARRIVED, /* `count` of those pieces, with `batch` bytes */
+    EVENT_SYNCED,       /* the log, with the contents */
     EVENT_MAP_SYNCED,
     EVENT_FLUSH,   /* of the contents */
     EVENT_BEHIND,  /* A slow disk is ready for more work. */
@@ -194,6 +197,8 @@ struct node {
     bool has_lost_store;      /* wiped, rolled back or overwritten by a copy, at any time */
     uint32_t identity;        /* raised when the store at this address becomes another */
     struct gossip_peer *peer; /* NULL: down */
+    struct replica_contents *contents; /* as the peer sees them: disk.contents, and any hollow ones */
+    uint64_t loop_free_us, loop_us;    /* when its loop has done the work so far, and how long that was */
     uint64_t life;
     uint64_t batch, synced;
     bool syncing, dirty; /* dirty: something was written or waits since the sync began */
@@ -452,6 +457,8 @@ bool life_ends_damaged(struct world *world, size_t node, int code);
 void shell_step(struct world *world, size_t node, struct gossip_peer_event *event);
 void shell_event(struct world *world, const struct event *event);
 void shell_init(struct node *node);
+/* Gives the loop so many pieces of work (world_options.loop_us), and returns when it has done them. */
+uint64_t shell_charge(struct node *node, size_t n);
 
 /* When the last of so many bytes has passed, which come at at_ms. */
 uint64_t link_lane_pass(struct lane *lane, uint64_t at_ms, size_t bytes);

@@ -56,9 +56,9 @@ static int load(struct world *world, size_t at)
         join[i] = world->nodes[i].endpoint;
     options.join = join;
     options.join_n = world->options.founders;
-    rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->disk.contents, &node->peer);
+    rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->contents, &node->peer);
     if (rv == REPLICA_E_CORRUPT && disk_rebuild_map(world, at))
-        rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->disk.contents, &node->peer);
+        rv = gossip_peer_new(&options, node->disk.log, node->disk.map, node->contents, &node->peer);
     if (rv == 0)
         rv = drafts_recover(node);
     if (rv != 0) {

@@ -3,8 +3,10 @@
 #include "world/inside.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 #include "replica/origin.h"
 #include "world/differences.h"
+#include "world/hollow.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -125,6 +127,8 @@ bool network_arrives(struct world *world, struct event *event)
         at_ms = link_lane_pass(&node->down, at_ms, event->size);
         if (event->kind == EVENT_PIECE) /* it is there once it is written, after those before it */
             at_ms = link_lane_pass(&node->disk_lane, at_ms, event->size);
+        if (event->kind == EVENT_MESSAGE)
+            at_ms = replica_max(at_ms, shell_charge(node, 1));
         event->passed = true;
     }
     if (at_ms < node->blocked_until_ms && event->from != event->node)
@@ -255,6 +259,11 @@ void network_upload(struct world *world, size_t from, const struct gossip_upload
 {
     struct node *node = &world->nodes[from];
     const char *endpoint = find_endpoint(world, from, &upload->to);
+    if (hollow_is(&upload->content)) {
+        hollow_flow_start(world, from, find_receiver(world, from, &upload->to, endpoint), upload);
+        return;
+    }
+
     struct gossip_random random = draw_begin(world, DRAW_UPLOAD, from, upload->piece.index);
     struct event *left =
         queue_event_new(EVENT_UPLOADED, world->now_ms + draw_between(&random, 0, 2), from, node->life, 0);

@@ -4,7 +4,9 @@
 #include "gossip/cache.h"
 #include "gossip/purge.h"
 #include "replica/error.h"
+#include "replica/number.h"
 #include "world/differences.h"
+#include "world/hollow.h"
 #include "world/locks.h"
 #include "world/origin.h"
 #include "world/scattered.h"
@@ -68,7 +70,7 @@ static void sync_if_needed(struct world *world, size_t at)
     /* Contents go first: they may be safe long before the log is, or only just. */
     event->passed = draw_chance(&random, 50);
     if (event->passed)
-        event->code = replica_contents_sync(node->disk.contents);
+        event->code = replica_contents_sync(node->contents);
     event->count = log_position(node);
     queue_push(&world->queue, event);
 }
@@ -105,7 +107,7 @@ static void fail_contents(struct world *world, size_t at, int code)
 static int finish_sync(struct node *node, const struct event *event)
 {
     size_t before = log_position(node);
-    int rv = event->passed ? event->code : replica_contents_sync(node->disk.contents);
+    int rv = event->passed ? event->code : replica_contents_sync(node->contents);
     size_t covered = log_position(node) > before ? log_position(node) : event->count;
     size_t durable = replica_kv_memory_synced(node->disk.log);
     if (rv == 0 && covered > durable)
@@ -140,6 +142,31 @@ static void synced(struct world *world, const struct event *event)
 }
 
 /* Steps */
+
+uint64_t shell_charge(struct node *node, size_t n)
+{
+    const struct world *world = node->world;
+    const uint64_t cost_us = n * world->options.loop_us;
+
+    node->loop_us += cost_us;
+    node->loop_free_us = replica_max(node->loop_free_us, world->now_ms * 1000) + cost_us;
+    return node->loop_free_us / 1000;
+}
+
+uint64_t world_node_loop_us(const struct world *world, size_t node)
+{
+    return node_at(world, node)->loop_us;
+}
+
+/* A message from another node was charged on its arrival, which gave it its place in the loop's queue. */
+static void charge_step(struct node *node, const struct gossip_peer_event *event)
+{
+    const struct gossip_update *update = &node->world->update;
+    const bool is_charged =
+        event->kind == GOSSIP_PEER_EVENT_MESSAGE && event->message.from != &node->principal;
+
+    shell_charge(node, (is_charged ? 0 : 1) + update->sends_n + update->uploads_n + update->orders_n);
+}
 
 static bool write_batches(struct world *world, size_t at)
 {
@@ -295,6 +322,7 @@ void shell_step(struct world *world, size_t at, struct gossip_peer_event *event)
     world_mix_bytes(world, world->update.log.bytes.data, world->update.log.bytes.size);
     world_mix_bytes(world, world->update.map.bytes.data, world->update.map.bytes.size);
     world->steps++;
+    charge_step(node, event);
     if (!has_survived(world, at, event, rv) || !is_nobody_accused(world, at, event))
         return;
     if (node->failed) {
@@ -464,6 +492,8 @@ void shell_event(struct world *world, const struct event *event)
         [EVENT_MESSAGE] = message,
         [EVENT_PIECE] = piece,
         [EVENT_UPLOADED] = uploaded,
+        [EVENT_FLOW] = hollow_flow_send,
+        [EVENT_FLOW_ARRIVED] = hollow_flow_report,
         [EVENT_SYNCED] = synced,
         [EVENT_MAP_SYNCED] = map_synced,
         [EVENT_SETTLE] = settle,

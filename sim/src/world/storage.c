@@ -1,6 +1,7 @@
 /* The store of contents of a running node. It is the shipped store on a memory disk, and each life of the node opens
  * it again, which runs its recovery. */
 #include "oracle/promises.h"
+#include "world/hollow.h"
 #include "world/inside.h"
 
 #include "gossip/cache.h"
@@ -87,6 +88,9 @@ int storage_open(struct node *node)
     node->evictions = 0;
     node->punches = stats_of(node)->punches;
     if (rv == 0) {
+        node->contents = node->disk.contents;
+        if (node->world->options.has_hollow_files)
+            node->contents = hollow_store_new(node->disk.contents);
         early_open(node);
         behind_open(node);
         inspect(node, true);
@@ -104,6 +108,9 @@ void storage_close(struct node *node)
     space_close(node);
     drafts_close(node);
     early_close(node);
+    if (node->world->options.has_hollow_files)
+        replica_contents_destroy(&node->contents);
+    node->contents = NULL;
     replica_contents_destroy(&node->disk.contents);
     if (stats_of(node)->handles != 0)
         world_fail(node->world, "node %zu leaks an open file", (size_t)(node - node->world->nodes));

@@ -1,0 +1,112 @@
+/* writers: many machines save a checkpoint, and others resume from it (sim/writers.h). */
+#include "sim/writers.h"
+#include "program/arguments.h"
+#include "program/verbs.h"
+
+#include <stdio.h>
+
+#define BYTES_PER_MB   1000000
+#define BYTES_PER_MBIT 125000
+
+static void print_event(void *context, const char *line)
+{
+    (void)context;
+    puts(line);
+}
+
+static void print_result(const struct writers_options *options, const struct writers_result *result)
+{
+    const double total = (double)options->writers * (double)options->shard_bytes;
+
+    printf("committed      %.3f s\n", (double)result->committed_ms / 1000);
+    printf("resumed        %.3f s\n", (double)result->resumed_ms / 1000);
+    printf("one shard      %.3f s on one link\n",
+           (double)options->shard_bytes / (double)options->link_bytes_per_s);
+    printf("voter's loop   %.3f s of CPU time until the last commit, on the busiest voter\n",
+           (double)result->voter_loop_ms / 1000);
+    printf("to the voters  %.3f copies\n", (double)result->voter_bytes / total);
+    printf("to the bucket  %.3f copies, and %.3f from it\n", (double)result->bucket_sent_bytes / total,
+           (double)result->bucket_received_bytes / total);
+}
+
+int verb_writers(int argc, char **argv)
+{
+    struct writers_options options;
+    writers_options_default(&options);
+
+    uint64_t writers = options.writers, size_mib = options.shard_bytes >> 20;
+    uint64_t rate = options.link_bytes_per_s / BYTES_PER_MBIT, loop_us = options.loop_us;
+    uint64_t request_rate = options.request_bytes_per_s / BYTES_PER_MB, request_ms = options.request_ms;
+    uint64_t object_mib = 0;
+    bool has_no_bucket = false, trace = false;
+    const struct argument arguments[] = {
+        {.name = "--writers",
+         .value = "N",
+         .help = "number of writers",
+         .number = &writers,
+         .min = 1,
+         .max = 1000},
+        {.name = "--size",
+         .value = "SIZE",
+         .help = "of each shard, such as 256M or 1G; MiB without a unit",
+         .number = &size_mib,
+         .is_size = true,
+         .min = 2,
+         .max = 1 << 20},
+        {.name = "--rate",
+         .value = "MBIT",
+         .help = "bandwidth of each link, per second and direction",
+         .number = &rate,
+         .min = 1,
+         .max = 100000},
+        {.name = "--no-bucket", .help = "the voters store the data", .flag = &has_no_bucket},
+        {.name = "--object-size",
+         .value = "SIZE",
+         .help = "as the node's --bucket-object-size; 0: its default",
+         .number = &object_mib,
+         .is_size = true,
+         .max = 64},
+        {.name = "--request-rate",
+         .value = "MB",
+         .help = "throughput per second of one request to the bucket; 0: unlimited",
+         .number = &request_rate,
+         .max = 1000000},
+        {.name = "--request-latency",
+         .value = "MS",
+         .help = "mean round trip of a request to the bucket",
+         .number = &request_ms,
+         .max = 500},
+        {.name = "--loop",
+         .value = "US",
+         .help = "CPU time of a node's event loop for each event and each of its results",
+         .number = &loop_us,
+         .max = 10000},
+        {.name = "--seed", .value = "S", .help = "the random seed", .number = &options.seed},
+        {.name = "--trace", .help = "print each event on a line", .flag = &trace},
+        {0},
+    };
+    arguments_read(
+        argc, argv,
+        "Simulates many machines that commit one shard each to three voters, and then stop. As many "
+        "other\nmachines then fetch one shard each. Prints the time of both phases.",
+        arguments);
+
+    options.writers = (size_t)writers;
+    options.shard_bytes = size_mib << 20;
+    options.link_bytes_per_s = rate * BYTES_PER_MBIT;
+    options.loop_us = (uint32_t)loop_us;
+    options.has_bucket = !has_no_bucket;
+    options.request_bytes_per_s = request_rate * BYTES_PER_MB;
+    options.object_bytes = object_mib << 20;
+    options.request_ms = (uint32_t)request_ms;
+    options.trace = trace ? print_event : NULL;
+
+    struct writers_result result;
+    writers_run(&options, &result);
+    if (result.failure[0] != '\0') {
+        printf("violated: %s\n", result.failure);
+        return EXIT_VIOLATED;
+    }
+    print_result(&options, &result);
+    return 0;
+}

@@ -1,0 +1,246 @@
+/* The scenario of sim/writers.h. The world's first nodes are the voters, then come the writers, and then the
+ * readers. */
+#include "sim/writers.h"
+
+#include "fanout/fanout.h"
+#include "gossip/bucket_window.h"
+#include "replica/error.h"
+#include "replica/number.h"
+#include "sim/hollow.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define VOLUME   "checkpoints"
+#define BEGIN_MS 60000
+#define REST_MS  5000 /* for the work that follows the start of a cluster, or the end of a node */
+/* Without a bucket, all shards pass one link. A phase that takes this many times as long has hung. */
+#define PATIENCE 10
+
+struct machine {
+    size_t node;
+    struct replica_id view;
+    struct world_call *call; /* the one that the current phase waits for */
+};
+
+struct scene {
+    const struct writers_options *options;
+    struct world_bucket *bucket;
+    struct world *world;
+    struct replica_id volume;
+    struct machine *machines; /* the writers, and later the readers */
+    size_t answered;          /* The calls of so many leading machines have ended. */
+};
+
+void writers_options_default(struct writers_options *options)
+{
+    *options = (struct writers_options){.seed = 1,
+                                        .writers = 64,
+                                        .shard_bytes = (uint64_t)9537 << 20, /* 10 GB */
+                                        .link_bytes_per_s = 25000000000 / 8,
+                                        .loop_us = FANOUT_COSTS_MEASURED.loop,
+                                        .has_bucket = true,
+                                        .request_bytes_per_s = 90000000,
+                                        .request_ms = 30};
+}
+
+static bool is_sound(const struct scene *scene)
+{
+    return world_failure(scene->world) == NULL;
+}
+
+static bool have_all_ended(void *context)
+{
+    struct scene *scene = context;
+
+    while (scene->answered < scene->options->writers &&
+           world_call_code(scene->machines[scene->answered].call) != WORLD_PENDING)
+        scene->answered++;
+    return scene->answered == scene->options->writers;
+}
+
+/* Runs until the call of each machine has ended, and fails the world unless all have succeeded. */
+static bool wait_for_calls(struct scene *scene, const char *what)
+{
+    const struct writers_options *options = scene->options;
+    const uint64_t rate = options->request_bytes_per_s == 0
+                              ? options->link_bytes_per_s
+                              : replica_min(options->link_bytes_per_s, options->request_bytes_per_s);
+    const uint64_t shard_ms = options->shard_bytes * 1000 / rate;
+
+    scene->answered = 0;
+    if (!world_run_until(scene->world, have_all_ended, scene,
+                         BEGIN_MS + PATIENCE * options->writers * shard_ms))
+        world_fail(scene->world, "%s never ends", what);
+
+    for (size_t i = 0; i < options->writers && is_sound(scene); i++) {
+        const int code = world_call_code(scene->machines[i].call);
+        if (code != 0)
+            world_fail(scene->world, "%s fails on node %zu: %s", what, scene->machines[i].node,
+                       replica_error_symbol(code));
+    }
+    return is_sound(scene);
+}
+
+static void configure(void *context, size_t node, struct gossip_peer_options *options)
+{
+    const struct scene *scene = context;
+    (void)node;
+
+    options->bucket.requests = GOSSIP_WINDOW_MAX; /* as a node chooses with 12 GiB of memory */
+    if (scene->options->object_bytes > 0)
+        options->bucket.object_bytes = scene->options->object_bytes;
+}
+
+static void make_world(struct scene *scene)
+{
+    const struct writers_options *given = scene->options;
+
+    if (given->has_bucket) {
+        struct world_bucket_options bucket;
+        world_bucket_options_default(&bucket);
+        bucket.latency =
+            (struct world_delay){.min_ms = given->request_ms / 4, .max_ms = 3 * given->request_ms / 4};
+        bucket.bytes_per_s = given->request_bytes_per_s;
+        scene->bucket = world_bucket_new(&bucket);
+    }
+
+    struct world_options options;
+    world_options_default(&options);
+    options.seed = given->seed;
+    options.nodes = WRITERS_VOTERS + 2 * given->writers;
+    options.founders = WRITERS_VOTERS;
+    options.link = (struct world_link){.delay = {.max_ms = 1}, .in_order = true};
+    options.disk.sync = (struct world_delay){.min_ms = 1, .max_ms = 5};
+    options.invariants_every = 1000;
+    options.has_hollow_files = true;
+    options.loop_us = given->loop_us;
+    options.bucket = scene->bucket;
+    options.context = scene;
+    options.configure = configure;
+    options.trace = given->trace;
+    scene->world = world_new(&options);
+
+    for (size_t node = 0; node < options.nodes; node++)
+        world_link_set_bandwidth(scene->world, node, given->link_bytes_per_s, given->link_bytes_per_s);
+}
+
+static bool begin_cluster(struct scene *scene)
+{
+    struct world *world = scene->world;
+
+    if (!world_cluster_begin(world, BEGIN_MS) ||
+        world_cluster_create(world, 0, VOLUME, &scene->volume) != 0 ||
+        world_cluster_enable_features(world, 0, VOLUME) != 0 ||
+        (scene->bucket != NULL && world_cluster_set_bucket(world, 0, VOLUME, "s3://bucket/" VOLUME) != 0))
+        world_fail(world, "the cluster does not get its volume");
+    return is_sound(scene);
+}
+
+/* The machines become the nodes from `first` on. */
+static bool open_views(struct scene *scene, size_t first)
+{
+    for (size_t i = 0; i < scene->options->writers; i++) {
+        scene->machines[i].node = first + i;
+        scene->machines[i].call = world_view_open_start(scene->world, first + i, &scene->volume);
+    }
+    if (!wait_for_calls(scene, "the opening of a view"))
+        return false;
+
+    for (size_t i = 0; i < scene->options->writers; i++)
+        scene->machines[i].view = world_view_opened(scene->machines[i].call);
+    return true;
+}
+
+struct shard_name {
+    char text[32];
+};
+
+static struct shard_name name_shard(size_t number)
+{
+    struct shard_name name;
+    snprintf(name.text, sizeof name.text, "shard%zu", number);
+    return name;
+}
+
+static bool save(struct scene *scene, struct writers_result *result)
+{
+    struct world *world = scene->world;
+    uint64_t loop_before_us[WRITERS_VOTERS];
+
+    if (!open_views(scene, WRITERS_VOTERS))
+        return false;
+    world_run_for(world, REST_MS);
+
+    const uint64_t began_ms = world_now(world);
+    for (size_t voter = 0; voter < WRITERS_VOTERS; voter++)
+        loop_before_us[voter] = world_node_loop_us(world, voter);
+    for (size_t i = 0; i < scene->options->writers && is_sound(scene); i++) {
+        struct machine *writer = &scene->machines[i];
+        if (world_hollow_put(world, writer->node, &writer->view, name_shard(i).text,
+                             scene->options->shard_bytes) != 0)
+            world_fail(world, "node %zu cannot put its shard", writer->node);
+        writer->call = world_view_commit_start(world, writer->node, &writer->view);
+    }
+    if (!is_sound(scene) || !wait_for_calls(scene, "a commit"))
+        return false;
+
+    result->committed_ms = world_now(world) - began_ms;
+    for (size_t voter = 0; voter < WRITERS_VOTERS; voter++) {
+        const uint64_t loop_ms = (world_node_loop_us(world, voter) - loop_before_us[voter]) / 1000;
+        struct gossip_swarm_status status;
+        gossip_swarm_status(gossip_peer_swarm(world_peer(world, voter)), &status);
+        result->voter_bytes += status.received_bytes;
+        result->voter_loop_ms = replica_max(result->voter_loop_ms, loop_ms);
+    }
+    return true;
+}
+
+static void resume(struct scene *scene, struct writers_result *result)
+{
+    struct world *world = scene->world;
+
+    for (size_t i = 0; i < scene->options->writers; i++)
+        world_node_leave(world, scene->machines[i].node);
+    world_run_for(world, REST_MS);
+
+    const uint64_t began_ms = world_now(world);
+    if (!open_views(scene, WRITERS_VOTERS + scene->options->writers))
+        return;
+    for (size_t i = 0; i < scene->options->writers; i++) {
+        struct machine *reader = &scene->machines[i];
+        reader->call = world_hollow_fetch_start(world, reader->node, &reader->view, name_shard(i).text);
+        if (reader->call == NULL) {
+            world_fail(world, "node %zu does not see a shard that was committed", reader->node);
+            return;
+        }
+    }
+    if (wait_for_calls(scene, "a fetch"))
+        result->resumed_ms = world_now(world) - began_ms;
+}
+
+void writers_run(const struct writers_options *options, struct writers_result *ret_result)
+{
+    assert(options->writers > 0);
+    assert(options->link_bytes_per_s > 0);
+
+    struct scene scene = {.options = options, .machines = calloc(options->writers, sizeof *scene.machines)};
+    if (scene.machines == NULL)
+        abort();
+    *ret_result = (struct writers_result){0};
+
+    make_world(&scene);
+    if (begin_cluster(&scene) && save(&scene, ret_result))
+        resume(&scene, ret_result);
+
+    const struct world_bucket_traffic traffic = world_bucket_traffic(scene.world, WORLD_NODE_NONE);
+    ret_result->bucket_sent_bytes = traffic.sent_bytes;
+    ret_result->bucket_received_bytes = traffic.received_bytes;
+    if (!is_sound(&scene))
+        snprintf(ret_result->failure, sizeof ret_result->failure, "%s", world_failure(scene.world));
+
+    world_destroy(&scene.world);
+    world_bucket_destroy(&scene.bucket);
+    free(scene.machines);
+}

@@ -4,13 +4,14 @@ import json
 import pathlib
 import re
 import shutil
+import statistics
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import loader_trace
-from fanout_rows import SIMULATOR
+from fanout_rows import SEEDS, SIMULATOR
 
 HERE = pathlib.Path(__file__).resolve().parent
 ECOSYSTEM = HERE.parents[1] / "build/ecosystem"
@@ -29,6 +30,7 @@ LOADERS = {"safetensors": "transformers, one mapped safetensors file",
            "epoch-file": "DataLoader, a shuffled epoch of one file",
            "epoch-mapped": "the same through `numpy.memmap`",
            "epoch-small-files": "DataLoader, a shuffled epoch of 800 files"}
+STORES = {"with a bucket": "", "without a bucket": "--no-bucket"}
 NUMBER = r"(\d+\.?\d*)"
 Cell = tuple[str, str, float]  # The row, the column and the value. Values are seconds, unless the column's name ends with a unit in parentheses.
 
@@ -73,6 +75,10 @@ def find(pattern: str, output: str) -> list[tuple[str, ...]]:
     if not found:
         raise ValueError(f"no line matches {pattern} in:\n{output}")
     return found
+
+
+def figure(name: str, output: str) -> float:
+    return float(find(rf"^{name} +{NUMBER}", output)[0][0])
 
 
 def load_model(runner: Runner, label: str, case: str, shard_mib: int) -> Iterator[Cell]:
@@ -143,10 +149,29 @@ def simulated(runner: Runner) -> Iterator[Cell]:
              "1 node, 100 Gbit/s, from S3": "--rate 100000 --nodes 1 --bucket --request-rate 90 --request-latency 30"}
     for label, case in cases.items():
         reader = "--mounted --read-threads 8" + ("" if "--mapped" in case else " --sequential")
-        output = runner.run(SIMULATOR, f"fanout --files 30 --size {runner.scaled(16384)} {reader} {case}")
+        outputs = [runner.run(SIMULATOR, f"fanout --files 30 --size {runner.scaled(16384)} {reader} {case} --seed {seed}")
+                   for seed in SEEDS]
         for line, column in {"elapsed": "simulated time", "last reader": "over the lower bound (ratio)",
                              "all fetched": "until the data has arrived (ratio)", "the seed sent": "from the source (copies)"}.items():
-            yield label, column, float(find(rf"^{line} +{NUMBER}", output)[0][0])
+            yield label, column, statistics.median(figure(line, output) for output in outputs)
+
+
+def writers(runner: Runner) -> Iterator[Cell]:
+    for store, option in STORES.items():
+        alone, together = (runner.run(SIMULATOR, f"writers --writers {n} --size {runner.scaled(9537)} {option}")
+                           for n in (1, 64))
+        for label, output in (f"1 machine, {store}", alone), (f"64 machines, {store}", together):
+            yield label, "committed", figure("committed", output)
+            yield label, "resumed", figure("resumed", output)
+            yield label, "committed, over one machine (ratio)", figure("committed", output) / figure("committed", alone)
+
+
+def real_writers(runner: Runner) -> Iterator[Cell]:
+    for (store, option), case in zip(STORES.items(), (f"8 {runner.scaled(64)} 40", f"8 {runner.scaled(32)} 100")):
+        output = runner.run("shards.sh", f"{case} {option}")
+        for phase, real, simulated in find(rf"^(committed|resumed) +{NUMBER} +{NUMBER}", output):
+            yield f"8 machines, {store}", phase, float(real)
+            yield f"8 machines, {store}", f"{phase}, simulated", float(simulated)
 
 
 def weights(runner: Runner) -> Iterator[Cell]:
@@ -213,4 +238,5 @@ def local(runner: Runner) -> Iterator[Cell]:
 SECTIONS: dict[str, Callable[[Runner], Iterator[Cell]]] = {
     "cold-start": cold_start, "weights": weights, "shared": shared, "writing": writing, "juicefs": juicefs, "local": local, "s3": s3,
     "slow-disk": slow_disk, "in-place": in_place, "fan-out": fan_out, "simulated": simulated,
+    "writers": writers, "real-writers": real_writers,
     "shared-cached": shared_cached, "upload": upload, "llama": llama, "loaders": loaders}

@@ -181,15 +181,19 @@ void mount_shared_walk_note_lookup(fuse_req_t req, struct mount_inode *inode)
     struct node_mount *mount = fuse_req_userdata(req);
     const pid_t thread = fuse_req_ctx(req)->pid;
     struct last_check *check = last_check_of(mount, thread);
+    struct last_lookup *last = last_lookup_of(mount, thread);
 
     if (check->former_parent != 0 && check->thread == thread)
         check->former_parent = 0;
     if (!inode->is_misplaced)
         return;
 
+    /* Other threads read the destination without the lock, and assigning the whole struct is not atomic. */
     pthread_mutex_lock(&mount->inodes.lock);
-    *last_lookup_of(mount, thread) =
-        (struct last_lookup){inode->number, thread, destination_of(mount, inode, thread)};
+    last->inode = inode->number;
+    last->thread = thread;
+    last->destination = destination_of(mount, inode, thread);
+
     set_misplaced(mount, inode, false);
     for (size_t depth = 0; mount->options.cache_time_ms > 0 && inode != NULL;
          inode = parent_of(inode, &depth))

@@ -362,6 +362,7 @@ bool control_is_member(const struct gossip_control *control); /* of a log that h
 void control_check_invariants(const struct gossip_control *control);
 
 /* control_log.c */
+#define CONTROL_LOG_ENTRY_PREFIX "Re" /* of the key of an entry, which goes on with its index */
 /* Only the term and the bytes, which a decoded entry borrows. */
 void control_log_code_entry(struct replica_codec *c, struct control_entry *entry);
 uint64_t control_log_last(const struct control_log *log);

@@ -68,8 +68,7 @@ static int push(struct control_log *log, uint64_t term, const struct control_pro
 
 static void entry_key(uint64_t index, uint8_t ret_key[ENTRY_KEY_SIZE])
 {
-    ret_key[0] = 'R';
-    ret_key[1] = 'e';
+    memcpy(ret_key, CONTROL_LOG_ENTRY_PREFIX, 2);
     replica_u64_encode(index, ret_key + 2);
 }
 
@@ -224,7 +223,7 @@ static int load_entry(struct control_log *log, const uint8_t *key, const uint8_t
 
 static int load_entries(struct control_log *log, struct replica_kv *kv)
 {
-    struct replica_scan scan = REPLICA_SCAN(kv, "Re", 2, .rest_min = ENTRY_KEY_SIZE - 2);
+    struct replica_scan scan = REPLICA_SCAN(kv, CONTROL_LOG_ENTRY_PREFIX, 2, .rest_min = ENTRY_KEY_SIZE - 2);
     while (replica_scan_next(&scan))
         scan.rv = load_entry(log, scan.key, scan.value, scan.value_n);
     return replica_scan_end(&scan);

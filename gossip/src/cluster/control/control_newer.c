@@ -64,5 +64,8 @@ bool control_newer_has_written(struct replica_kv *log)
 {
     assert(log != NULL);
 
-    return has_record(log, "Vv", is_newer_volume) || has_record(log, "Re", is_newer_entry);
+    /* Applied entries are cut from the log, and then only the registry has their features. An entry that is
+     * not applied yet is only in the log. */
+    return has_record(log, CONTROL_REGISTRY_VOLUME_PREFIX, is_newer_volume) ||
+           has_record(log, CONTROL_LOG_ENTRY_PREFIX, is_newer_entry);
 }

@@ -210,8 +210,7 @@ int control_registry_remember(struct control_registry *registry, const struct co
 
 static void volume_key(const struct replica_id *id, uint8_t ret_key[2 + REPLICA_ID_SIZE])
 {
-    ret_key[0] = 'V';
-    ret_key[1] = 'v';
+    memcpy(ret_key, CONTROL_REGISTRY_VOLUME_PREFIX, 2);
     memcpy(ret_key + 2, id->bytes, REPLICA_ID_SIZE);
 }
 
@@ -306,7 +305,7 @@ static int load_volume(struct control_registry *registry, const uint8_t *value, 
 
 int control_registry_load(struct control_registry *registry, struct replica_kv *log)
 {
-    struct replica_scan scan = REPLICA_SCAN(log, "Vv", 2);
+    struct replica_scan scan = REPLICA_SCAN(log, CONTROL_REGISTRY_VOLUME_PREFIX, 2);
     int rv = RECORD_GET(log, "Vs", 2, 0, code_counters, registry);
     if (rv == 0)
         rv = load_complete(registry, log);

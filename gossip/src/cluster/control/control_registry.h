@@ -119,6 +119,8 @@ struct control_registry {
     uint64_t changes;
 };
 
+#define CONTROL_REGISTRY_VOLUME_PREFIX "Vv" /* of the key of a volume, which goes on with its id */
+
 void control_registry_close(struct control_registry *registry);
 struct gossip_volume *control_registry_find(const struct control_registry *registry,
                                             const struct replica_id *id);

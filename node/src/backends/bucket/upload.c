@@ -311,7 +311,21 @@ static void begin_hashing(struct node_bucket_task *task, enum s3_checksums check
         upload->hashing.skip = skip_known_chunks;
 }
 
-/* A small body, such as a recovery point, does not queue behind large ones. No commit waits for a span yet. */
+/* Whether the hasher should start at once, instead of waiting for more bodies to fill its lanes. */
+static bool is_hashing_urgent(struct node_bucket_task *task)
+{
+    const struct gossip_bucket_order *order = task->order;
+
+    /* Only a span can wait, because its file is still being written, and no commit needs it yet. */
+    if (atomic_load(&task->is_cancelled) || order->extents_n == 0 ||
+        !replica_span_is(&order->extents[0].content))
+        return true;
+
+    /* Each body gets two hashes until a trial has shown that the server verifies the cheaper CRC. That trial
+     * begins with the first URL, and a URL needs a digest. */
+    return node_bucket_checksums_await_url(task);
+}
+
 static void hash_body(struct node_bucket_task *task)
 {
     struct bucket_upload *upload = task->state;
@@ -327,14 +341,10 @@ static void hash_body(struct node_bucket_task *task)
     if (hashing->at == 0)
         begin_hashing(task, checksums);
     hashing->code = 0;
-    hashing->is_urgent = atomic_load(&task->is_cancelled) || task->order->extents_n == 0 ||
-                         !replica_span_is(&task->order->extents[0].content);
-
-    /* Otherwise a whole round of spans would get both hashes before the trial of the CRC could begin. */
-    if (node_bucket_checksums_await_url(task))
-        hashing->is_urgent = true;
-
+    hashing->is_urgent = is_hashing_urgent(task);
     task->interrupt = hurry_hashing;
+
+    /* A small body, such as a recovery point, does not queue behind large ones. */
     if (upload->body.size <= REPLICA_CHUNK_SIZE)
         submit_finishing(task);
     else

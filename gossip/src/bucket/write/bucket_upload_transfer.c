@@ -10,6 +10,7 @@
 #include "cluster/control/control.h"
 #include "replica/object_head.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #define FETCHES_MAX   256 /* of one transfer at a time */
@@ -40,15 +41,31 @@ static enum replica_head_layout choose_layout(const struct gossip_bucket *bucket
     const struct gossip_volume *entry = bucket_entry(bucket, upload->volume);
     struct gossip_seats seats;
 
-    /* Any seat may be asked to register the object, and one of 0.5 cannot decode a head with leaf ids. */
+    if (upload->omits_leaf_ids)
+        return REPLICA_HEAD_INDEX_ONLY;
+
+    /* Any seat may be asked to register the object, and one of 0.5 cannot decode a head with leaf ids. A seat
+     * whose version is unknown may be such a node. */
     gossip_configuration_seats(&entry->configuration, &seats);
     for (size_t i = 0; i < seats.n; i++)
-        if (control_feature_is_lacking(bucket->control, &seats.stores[i], GOSSIP_FEATURE_LEAF_IDS))
+        if (!control_feature_is_supported(bucket->control, &seats.stores[i], GOSSIP_FEATURE_LEAF_IDS))
             return REPLICA_HEAD_INDEX_ONLY;
 
     if (gossip_bucket_encryption_is_on(&entry->bucket.encryption))
         return REPLICA_HEAD_ALIGNED;
     return REPLICA_HEAD_LEAF_IDS;
+}
+
+static int pack_head(const struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    replica_buffer_clear(&transfer->index);
+
+    const struct replica_head_sizes sizes = replica_object_head_pack(
+        transfer->extents, transfer->extents_n, choose_layout(bucket, transfer->upload), &transfer->index);
+    transfer->object.size = sizes.object;
+    transfer->object.index_size = sizes.head;
+    transfer->leaf_ids_size = sizes.leaf_ids;
+    return transfer->index.failed ? REPLICA_E_NOMEM : 0;
 }
 
 int bucket_upload_transfer_add_new(struct gossip_bucket *bucket, struct upload *upload)
@@ -61,17 +78,11 @@ int bucket_upload_transfer_add_new(struct gossip_bucket *bucket, struct upload *
     transfer->extents_n = packer->extents_n;
     transfer->bytes = packer->bytes;
 
-    const struct replica_head_sizes sizes = replica_object_head_pack(
-        transfer->extents, transfer->extents_n, choose_layout(bucket, upload), &transfer->index);
-    transfer->object.size = sizes.object;
-    transfer->object.index_size = sizes.head;
-    transfer->leaf_ids_size = sizes.leaf_ids;
-
     packer->extents = NULL;
     packer->extents_n = packer->extents_capacity = 0;
     transfer->has_prefixes = packer->prefix_parts > 0;
     packer->bytes = packer->prefix_parts = 0;
-    return transfer->index.failed ? REPLICA_E_NOMEM : 0;
+    return pack_head(bucket, transfer);
 }
 
 int bucket_upload_transfer_add_reused(struct gossip_bucket *bucket, struct upload *upload, size_t n,
@@ -142,6 +153,17 @@ static int repeat_without_prefixes(struct gossip_bucket *bucket, struct transfer
     return rv;
 }
 
+/* The upload never returns to leaf ids, so an object is repeated only once for this reason, and the
+ * repetition does not count as a failure. */
+static int repeat_without_leaf_ids(struct gossip_bucket *bucket, struct transfer *transfer)
+{
+    assert(transfer->leaf_ids_size > 0);
+
+    transfer->upload->omits_leaf_ids = true;
+    start_over(bucket, transfer, 0);
+    return pack_head(bucket, transfer);
+}
+
 static int recover(struct gossip_bucket *bucket, struct transfer *transfer,
                    const struct bucket_answer *answer)
 {
@@ -199,6 +221,11 @@ static int on_registered(struct gossip_bucket *bucket, void *context, const stru
 {
     struct transfer *transfer = context;
     struct bucket_registered registered;
+
+    /* A request is repeated until it is answered, so it can reach a voter that has restarted with 0.5 since
+     * ask_to_register. Such a voter calls an index of an unknown version malformed. */
+    if (answer->code == REPLICA_E_MALFORMED && transfer->leaf_ids_size > 0)
+        return repeat_without_leaf_ids(bucket, transfer);
     if (answer->code != 0)
         return recover(bucket, transfer, answer);
     if (BUCKET_READ(answer, bucket_wire_registered, &registered) != 0 ||
@@ -221,6 +248,10 @@ static struct bucket_locations reused_of(const struct transfer *transfer)
 
 static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transfer)
 {
+    /* A voter was rolled back, or an older node has got a seat, since the object was packed. */
+    if (transfer->leaf_ids_size > 0 && choose_layout(bucket, transfer->upload) == REPLICA_HEAD_INDEX_ONLY)
+        return repeat_without_leaf_ids(bucket, transfer);
+
     const struct bucket_register request = {.kind = transfer->extents_n == 0 ? BUCKET_REGISTER_INHERITED
                                                                              : BUCKET_REGISTER_NEW,
                                             .ticket = {transfer->object.id, transfer->nonce},

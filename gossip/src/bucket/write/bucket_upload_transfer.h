@@ -8,6 +8,7 @@
 /* The position of an upload in its spans, and the object that is being filled. */
 struct packer {
     size_t span;
+    size_t grouped_n;    /* The spans before this one have their final order. */
     uint32_t taken;      /* slots of that span */
     uint64_t left_bytes; /* of the spans from this position on */
     size_t objects_n;    /* that were begun */
@@ -75,6 +76,7 @@ struct upload {
     struct replica_id registrar;      /* the voter that answered last */
     bool is_crowded;                  /* A voter has said that many writers register at once. */
     bool has_stored;                  /* The bucket has taken one of its objects. */
+    bool omits_leaf_ids;              /* A voter has turned out to be too old for them. */
     size_t digested;                  /* objects */
     uint64_t bytes, total_bytes;
     uint64_t applied_seq, apply_until_ms; /* while it waits for this node to apply them */

@@ -1,5 +1,6 @@
 """A scattered read from a volume's own bucket downloads one leaf of 64 KiB, and verifies it."""
 # Labels: profiles clouds
+import json
 import os
 import pathlib
 import unittest
@@ -53,6 +54,25 @@ class Leaves(unittest.TestCase):
         received = download_leaves(self.cluster, "secret", "f", pages_of(DATA))
         self.assertLess(received, (len(OFFSETS) + objects + 1) * (LEAF + 100))
 
+    def test_further_files_of_an_encrypted_object_cost_at_most_two_segments_for_each_leaf(self):
+        files = {f"{i}": DATA[i * 5 * MIB:(i + 1) * 5 * MIB - 1000] for i in range(2)}
+        tree = pathlib.Path(self.cluster.directory, "shards")
+        tree.mkdir()
+        for name, data in files.items():
+            (tree / name).write_bytes(data)
+        self.cluster.create("shards", "--encrypt")
+        writer = add_cache(self.cluster)
+        writer.cli("put", "shards", str(tree), "/d")
+        store_only_in_bucket(self.cluster, writer, "shards")
+
+        # Each reader also needs a segment for the head, and up to two for the chunk ids.
+        offsets = [2 * MIB + 5 * LEAF, 9 * LEAF, MIB + 3 * LEAF + PAGE]
+        segments = sorted(download_leaves(self.cluster, "shards", f"d/{name}", pages_of(data), offsets) // LEAF
+                          for name, data in files.items())
+        self.assertLessEqual(segments[0], len(offsets) + 3)
+        self.assertGreaterEqual(segments[1], 2 * len(offsets), "no file lies behind another one")
+        self.assertLessEqual(segments[1], 2 * len(offsets) + 3)
+
     def test_a_voter_adds_leaf_ids_to_data_that_it_has_not_written(self):
         self.cluster[1].cli("volume", "create", "later")
         writer = add_cache(self.cluster)
@@ -92,6 +112,22 @@ class Leaves(unittest.TestCase):
 
         # The first read fetches a chunk, and with it the file's locations.
         download_leaves(self.cluster, "tagged@t", "f", pages_of(DATA), chunk_reads=1)
+
+    def test_verify_replaces_an_object_with_damaged_leaf_ids(self):
+        data = file_data(3)[:5 * MIB]
+        self.cluster.create("checked")
+        upload(self.cluster, "checked", "/f", data)
+
+        def count_bad_objects():
+            return json.loads(self.cluster[1].cli("volume", "verify", "checked", "--json").stdout)["bucket"]["bad_objects"]
+
+        self.assertEqual(count_bad_objects(), 0)
+        self.damage("checked", leaf_ids(data[2 * MIB:3 * MIB]))
+        self.assertEqual(count_bad_objects(), 1)
+        self.assertEqual(count_bad_objects(), 0)
+
+        store_only_in_bucket(self.cluster, add_cache(self.cluster), "checked")
+        download_leaves(self.cluster, "checked", "f", pages_of(data), [2 * MIB + 5 * LEAF])
 
     def test_damage_never_gives_wrong_bytes(self):
         data, (with_bad_ids, with_bad_leaf) = file_data(2), OFFSETS[:2]

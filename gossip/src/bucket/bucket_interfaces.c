@@ -81,6 +81,7 @@ const struct swarm_bucket_ops bucket_interfaces_swarm = {
     .read_destroy = bucket_read_destroy,
     .read_start = bucket_read_start,
     .read_flush = bucket_read_flush,
+    .read_report = bucket_read_report,
     .lease_ask = bucket_lease_ask,
     .lease_read_answer = bucket_lease_read_answer,
     .origin_trusts = bucket_origin_trusts,

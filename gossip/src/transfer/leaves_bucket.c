@@ -54,7 +54,7 @@ struct job {
     struct leaves_bucket *bucket;
     struct leaves_bucket_read *read;
     uint32_t chunk;
-    uint64_t chunk_offset;            /* in its object */
+    struct replica_extent extent;     /* of that chunk alone */
     struct list *lists[LIST_KINDS_N]; /* A content of one page has no ROOT. */
     struct bucket_download download;
     int code; /* AGAIN: the leaves are being downloaded. */
@@ -148,36 +148,22 @@ static const struct replica_hash *prove_chunk_id(const struct job *job)
     return prove_list(page, id) ? &page->ids[job->chunk % REPLICA_PAGE_CHUNKS] : NULL;
 }
 
-/* An edited file inherits the chunks of other contents, so a chunk is found by its offset. */
-static const struct replica_leaf_ids *find_leaf_ids(const struct job *job)
-{
-    const struct list *head = job->lists[LIST_HEAD];
-
-    for (size_t i = 0; i < head->n; i++)
-        if (head->chunks[i].offset == job->chunk_offset)
-            return &head->chunks[i].leaves;
-    return NULL;
-}
-
 static int prove_leaves(const struct job *job)
 {
     const struct leaves_bucket_read *read = job->read;
-    const uint32_t chunk_size = replica_merkle_chunk_size(read->content.length, job->chunk);
-    const size_t chunk_leaves = (chunk_size + REPLICA_LEAF_SIZE - 1) / REPLICA_LEAF_SIZE;
+    struct list *head = job->lists[LIST_HEAD];
+    const struct replica_leaf_ids *leaves;
     struct replica_hash found[REPLICA_CHUNK_LEAVES];
 
     const struct replica_hash *chunk_id = prove_chunk_id(job);
     if (chunk_id == NULL)
         return REPLICA_E_MISMATCH;
 
-    const struct replica_leaf_ids *leaves = find_leaf_ids(job);
-    if (leaves == NULL)
-        return REPLICA_E_ABSENT;
-    if (!replica_merkle_verify_page(chunk_id, leaves->ids, chunk_leaves) &&
-        !REPLICA_MUTANT(LEAVES_TRUST_LEAF_IDS)) {
-        withdraw_list(job->lists[LIST_HEAD]);
-        return REPLICA_E_MISMATCH;
-    }
+    const int rv = replica_object_head_prove(head->chunks, head->n, &job->extent, chunk_id, &leaves);
+    if (rv == REPLICA_E_MISMATCH)
+        withdraw_list(head);
+    if (rv != 0)
+        return rv;
 
     const size_t n = replica_merkle_leaves(read->bytes, job->download.size, found);
     assert(n == read->range.count);
@@ -214,7 +200,7 @@ static int combine_codes(const struct job *job)
 
 static void end_if_complete(struct job *job)
 {
-    const struct gossip_swarm *swarm = job->bucket->swarm;
+    struct gossip_swarm *swarm = job->bucket->swarm;
     struct leaves_bucket_read *read = job->read;
 
     int code = combine_codes(job);
@@ -226,6 +212,12 @@ static void end_if_complete(struct job *job)
     /* The object was probably repacked, and the catalog may have the new location already. */
     if (code == REPLICA_E_NOTFOUND)
         swarm->bucket_ops->locate_forget(&swarm->imports->locator, &read->content);
+
+    /* The swarm fetches the chunk next. It needs no leaf ids for that, so it would not notice their damage. */
+    if (code == REPLICA_E_MISMATCH)
+        (void)swarm_import_check(swarm,
+                                 swarm->bucket_ops->read_report(swarm->imports->reader, &read->volume,
+                                                                &job->download.object, &read->content, code));
 
     free_job(job);
     read->done(read, code);
@@ -262,7 +254,9 @@ static int decode_list(struct list *list, const uint8_t *data, size_t size)
     if (list->key.kind == LIST_HEAD) {
         const int rv = replica_object_head_read(data, size, &list->chunks, &list->n);
 
-        /* The chunks may be intact even if the head is not. */
+        /* A head that was cut short here is not damaged, and neither is one of a later release. */
+        if (rv == REPLICA_E_MALFORMED && size != UNKNOWN_HEAD_MAX)
+            return REPLICA_E_MISMATCH;
         return rv == REPLICA_E_MALFORMED || rv == REPLICA_E_VERSION ? REPLICA_E_ABSENT : rv;
     }
 
@@ -431,7 +425,7 @@ static int start_downloads(struct job *job)
     if (rv != 0)
         return rv;
 
-    job->chunk_offset = chunk.offset;
+    job->extent = chunk;
     job->download = (struct bucket_download){
         .volume = read->volume,
         .object = location.object,

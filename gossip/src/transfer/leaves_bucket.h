@@ -19,8 +19,9 @@ struct leaves_bucket_read {
     struct replica_content_id content;
     struct gossip_leaves_range range;
     uint8_t *bytes; /* borrowed; gets the leaves, which must not be used unless the code is 0 */
-    /* Codes: ABSENT (the object has no leaf ids), NOTFOUND (an object is gone), MISMATCH (the leaves or ids
-     * are wrong), and those of the bucket. It may free the read. */
+    /* Codes: ABSENT (the object has no leaf ids), NOTFOUND (an object is gone, or has no leaf ids for this
+     * chunk), MISMATCH (the leaves or ids are wrong; the archiver is told), and those of the bucket. It may free
+     * the read. */
     void (*done)(struct leaves_bucket_read *read, int code);
 };
 

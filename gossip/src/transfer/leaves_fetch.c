@@ -50,7 +50,7 @@ static void end_bucket_read(struct leaves_bucket_read *read, int code)
         break;
     case REPLICA_E_NOTFOUND:
     case REPLICA_E_MISMATCH:
-        /* This concerns one chunk or object. The swarm finds other locations, and reports any damage. */
+        /* This concerns one chunk or object. The swarm fetches the chunk, from another location if need be. */
         leaves_free_part(part);
         break;
     default:

@@ -125,6 +125,8 @@ struct swarm_bucket_ops {
     void (*read_destroy)(struct bucket_reader **reader);
     int (*read_start)(struct bucket_reader *reader, struct bucket_download *download);
     int (*read_flush)(struct bucket_reader *reader);
+    int (*read_report)(struct bucket_reader *reader, const struct replica_id *volume,
+                       const struct replica_id *object, const struct replica_content_id *content, int code);
     int (*lease_ask)(struct gossip_bucket *bucket, const struct gossip_volume *entry,
                      const struct bucket_lease_request *request, const struct replica_id *skipped,
                      uint32_t silence_ms, bucket_done_fn *done, void *context);

@@ -12,6 +12,8 @@
 #include "replica/extent.h"
 #include "replica/leaf_ids.h"
 
+/* Whether the content is large enough for leaf ids. */
+bool replica_object_head_is_large(const struct replica_content_id *content);
 /* Whether the chunks of that extent have leaf ids, if its object has any. */
 bool replica_object_head_covers(const struct replica_extent *extent);
 
@@ -48,12 +50,18 @@ struct replica_head_sizes replica_object_head_pack(struct replica_extent *extent
 /* Reading */
 
 struct replica_head_chunk {
-    uint64_t offset; /* of the chunk in its object */
+    uint32_t offset, size; /* of the chunk in its object */
     struct replica_leaf_ids leaves;
 };
 /* Decodes an untrusted head, which other bytes may follow, without verifying its leaf ids. *ret_chunks is
  * returned to the caller, who frees it. Errors: ABSENT (it has no leaf ids), MALFORMED, VERSION, NOMEM. */
 int replica_object_head_read(const uint8_t *data, size_t size, struct replica_head_chunk **ret_chunks,
                              size_t *ret_n);
+/* Finds the leaf ids of an extent of one chunk, and checks that they hash to that chunk's id. *ret_leaves is
+ * borrowed from `chunks`. Errors: MISMATCH (the head or the id is wrong), NOTFOUND (the chunk is short, and
+ * only a part of what was uploaded there). */
+int replica_object_head_prove(const struct replica_head_chunk *chunks, size_t n,
+                              const struct replica_extent *chunk, const struct replica_hash *chunk_id,
+                              const struct replica_leaf_ids **ret_leaves);
 
 #endif

@@ -4,12 +4,16 @@
  * requests. The ids of a content may therefore arrive after its chunks. So each location first gets its *proof*: the
  * bytes of its ids, and the hashes of its chunks. The proofs are judged when the whole batch has been read.
  *
- *   COLLECTING ─▸ READING ─▸ JUDGING ─▸ PROMOTING ─▸ the next batch */
+ * Wrong leaf ids lose no data, but they make a scattered read download 16 times as much. So their object counts as
+ * bad too, and is replaced.
+ *
+ *   COLLECTING ─▸ READING ─▸ HEADS ─▸ JUDGING ─▸ PROMOTING ─▸ the next batch */
 #include "bucket/check/bucket_check.h"
 
 #include "bucket/write/bucket_register.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
+#include "replica/object_head.h"
 
 #include <stdlib.h>
 
@@ -36,7 +40,7 @@ struct place {
 };
 
 /* One request. It has the slots from `next` up to `end`. A chunk with a prefix is alone in its range, and has one request
- * for each part in turn. */
+ * for each part in turn. A request for a head stands for all readings of that object. */
 struct range {
     struct check *check;
     enum { RANGE_FREE, RANGE_REQUESTED, RANGE_ARRIVED } state;
@@ -47,7 +51,7 @@ struct range {
 };
 
 struct check_reading {
-    enum { PHASE_COLLECTING, PHASE_READING, PHASE_JUDGING, PHASE_PROMOTING } phase;
+    enum { PHASE_COLLECTING, PHASE_READING, PHASE_HEADS, PHASE_JUDGING, PHASE_PROMOTING } phase;
     bool is_last;
     uint64_t wall_ms;         /* before its first request */
     struct reading *readings; /* by content, and then by slot */
@@ -254,6 +258,17 @@ static void prove_next(struct gossip_bucket *bucket, struct check_reading *batch
     }
 }
 
+/* No range is free for a request, or has arrived. False: none is under way either, so the phase has ended. */
+static bool wait_for_range(struct check *check)
+{
+    struct check_reading *batch = check->reading;
+
+    for (size_t i = 0; i < RANGES_MAX; i++)
+        batch->is_waiting = batch->is_waiting || batch->ranges[i].state == RANGE_REQUESTED;
+    check->calls_n += batch->is_waiting;
+    return batch->is_waiting;
+}
+
 static int read_ranges(struct gossip_bucket *bucket, struct check *check)
 {
     struct check_reading *batch = check->reading;
@@ -270,10 +285,100 @@ static int read_ranges(struct gossip_bucket *bucket, struct check *check)
             prove_next(bucket, batch, range);
             return 0;
         }
-    for (size_t i = 0; i < RANGES_MAX; i++)
-        batch->is_waiting = batch->is_waiting || batch->ranges[i].state == RANGE_REQUESTED;
-    check->calls_n += batch->is_waiting;
-    if (!batch->is_waiting)
+    if (!wait_for_range(check)) {
+        batch->phase = PHASE_HEADS;
+        batch->requested = (struct place){0};
+    }
+    return 0;
+}
+
+/* Heads */
+
+/* Moves on by one object. The range stays free if that object has no leaf ids to check. */
+static int request_head(struct gossip_bucket *bucket, struct check *check, struct range *range)
+{
+    struct check_reading *batch = check->reading;
+    const struct place first = batch->requested;
+    const struct replica_id *id = &batch->sorted[first.index]->location.object;
+    struct replica_object object;
+    bool is_covered = false;
+
+    for (; batch->requested.index < batch->n; batch->requested.index++) {
+        const struct replica_location *location = &batch->sorted[batch->requested.index]->location;
+        if (!replica_id_equal(&location->object, id))
+            break;
+        is_covered = is_covered || replica_object_head_covers(&location->extent);
+    }
+    if (!is_covered)
+        return 0;
+
+    const int rv =
+        bucket_register_batch_find_object(bucket, bucket_replica(bucket, check->volume), id, &object);
+    if (rv == REPLICA_E_STALE || rv == REPLICA_E_NOTFOUND)
+        return 0; /* The collector has replaced the object meanwhile. */
+    if (rv != 0 || object.index_size <= sizeof(struct replica_leaf_ids))
+        return rv;
+
+    *range = (struct range){.check = check, .next = first, .end = batch->requested};
+    return request_bytes(bucket, range, (struct replica_object_range){*id, 0, (uint32_t)object.index_size});
+}
+
+/* The proof has the hashes of the chunks as they were read. If one of them is wrong, so is the object. */
+static bool has_right_leaf_ids(struct gossip_bucket *bucket, const struct reading *reading,
+                               const struct replica_head_chunk *chunks, size_t n)
+{
+    const struct replica_extent *extent = &reading->location.extent;
+    struct replica_head_cursor cursor = {0};
+    const struct replica_leaf_ids *leaves;
+    struct replica_extent chunk;
+
+    while (replica_object_head_next(extent, 1, &cursor, &chunk)) {
+        const uint8_t *hash = reading->proof + proof_offset(extent, chunk.first - extent->first);
+
+        bucket->update->reads++;
+        if (replica_object_head_prove(chunks, n, &chunk, (const struct replica_hash *)hash, &leaves) ==
+            REPLICA_E_MISMATCH)
+            return false;
+    }
+    return true;
+}
+
+/* Judges one reading, because thousands of a file's versions can share an object. */
+static int judge_head(struct gossip_bucket *bucket, struct check_reading *batch, struct range *range)
+{
+    struct reading *reading = batch->sorted[range->next.index];
+    struct replica_head_chunk *chunks = NULL;
+    size_t n = 0;
+
+    const int rv = replica_object_head_read(range->bytes.data, range->bytes.size, &chunks, &n);
+    if (rv == REPLICA_E_NOMEM)
+        return rv;
+    bucket->update->reads += 1 + range->bytes.size / BYTES_PER_READ;
+
+    /* The other codes are no damage: an older release writes no leaf ids, and a later one may use another format. */
+    if (rv == REPLICA_E_MALFORMED || (rv == 0 && !has_right_leaf_ids(bucket, reading, chunks, n)))
+        reading->verdict = READING_BAD;
+    free(chunks);
+
+    if (++range->next.index == range->end.index || rv != 0) {
+        replica_buffer_close(&range->bytes);
+        range->state = RANGE_FREE;
+    }
+    return 0;
+}
+
+static int read_heads(struct gossip_bucket *bucket, struct check *check)
+{
+    struct check_reading *batch = check->reading;
+
+    for (struct range *range = batch->ranges; range < batch->ranges + RANGES_MAX; range++) {
+        if (range->state == RANGE_FREE && batch->requested.index < batch->n)
+            return request_head(bucket, check, range);
+        if (range->state == RANGE_ARRIVED)
+            return judge_head(bucket, batch, range);
+    }
+
+    if (!wait_for_range(check))
         batch->phase = PHASE_JUDGING;
     return 0;
 }
@@ -449,6 +554,8 @@ int bucket_check_read(struct gossip_bucket *bucket, struct check *check)
         rv = collect_readings(bucket, check);
     } else if (batch->phase == PHASE_READING) {
         rv = read_ranges(bucket, check);
+    } else if (batch->phase == PHASE_HEADS) {
+        rv = read_heads(bucket, check);
     } else if (batch->at < batch->n) {
         rv = batch->phase == PHASE_JUDGING ? judge_content(bucket, check) : promote_claims(bucket, check);
     } else if (batch->phase == PHASE_JUDGING) {

@@ -109,27 +109,25 @@ static int fail(struct bucket_download *download, int code, const char *cause)
 }
 
 /* The archiver is told even if a peer can still supply the data, because that copy may be the last one. */
-static int report_damage(const struct bucket_download *download, int code)
+int bucket_read_report(struct bucket_reader *reader, const struct replica_id *volume,
+                       const struct replica_id *object, const struct replica_content_id *content, int code)
 {
-    struct bucket_reader *reader = download->reader;
     struct gossip_bucket *bucket = reader->bucket;
-    const struct gossip_volume *entry = gossip_control_volume(bucket->control, &download->volume);
+    const struct gossip_volume *entry = gossip_control_volume(bucket->control, volume);
     struct report *slot = NULL;
-    if ((code != REPLICA_E_NOTFOUND && code != REPLICA_E_MISMATCH) || download->extents_n == 0 ||
-        entry == NULL)
+    if ((code != REPLICA_E_NOTFOUND && code != REPLICA_E_MISMATCH) || entry == NULL)
         return 0;
     for (struct report *report = reader->reports; report < reader->reports + REPORTS_MAX; report++)
         if (bucket->time.now_ms >= report->until_ms)
             slot = report;
-        else if (replica_id_equal(&report->object, object_of(download)))
+        else if (replica_id_equal(&report->object, object))
             return 0;
     const struct bucket_question question = {
         .volume = entry->id, .to = bucket_choose_archiver(bucket, entry), .method = BUCKET_METHOD_SUSPECT};
-    const struct bucket_suspect suspect = {*object_of(download), download->extents[0].content,
-                                           code == REPLICA_E_MISMATCH};
+    const struct bucket_suspect suspect = {*object, *content, code == REPLICA_E_MISMATCH};
     if (slot == NULL || !gossip_member_is_alive(bucket->member, &question.to))
         return 0;
-    *slot = (struct report){*object_of(download), bucket->time.now_ms + bucket->options.archive_ms};
+    *slot = (struct report){*object, bucket->time.now_ms + bucket->options.archive_ms};
     return BUCKET_ASK(bucket, question, bucket_wire_suspect, &suspect, NULL, NULL);
 }
 
@@ -166,7 +164,9 @@ static int on_result(struct gossip_bucket *bucket, void *context, const struct b
         replica_buffer_clear(&download->prefix);
         return continue_at(download, 0);
     }
-    if (report_damage(download, answer->code) != 0)
+    if (download->extents_n > 0 &&
+        bucket_read_report(download->reader, &download->volume, object_of(download),
+                           &download->extents[0].content, answer->code) != 0)
         return REPLICA_E_NOMEM;
     return answer->code == 0 ? download->done(bucket, download->context, answer)
                              : fail(download, answer->code, answer->reason);

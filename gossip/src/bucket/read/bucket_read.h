@@ -31,6 +31,10 @@ void bucket_read_destroy(struct bucket_reader **reader);
 int bucket_read_start(struct bucket_reader *reader, struct bucket_download *download);
 /* Requests the URLs that the downloads of this step need, in batches. Errors: NOMEM. */
 int bucket_read_flush(struct bucket_reader *reader);
+/* If a read of the content has failed with NOTFOUND or MISMATCH, asks the archiver for a check. A download
+ * with extents does so by itself. Errors: NOMEM. */
+int bucket_read_report(struct bucket_reader *reader, const struct replica_id *volume,
+                       const struct replica_id *object, const struct replica_content_id *content, int code);
 
 /* bucket_read_urls.c */
 

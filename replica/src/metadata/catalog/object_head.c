@@ -2,6 +2,7 @@
 
 #include "metadata/catalog/catalog.h"
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "replica/span.h"
 
 #include <assert.h>
@@ -10,14 +11,16 @@
 /* What an index grows by if it names the size of its head: a MessagePack number of up to 32 bits. */
 #define HEAD_SIZE_BYTES 5
 
+bool replica_object_head_is_large(const struct replica_content_id *content)
+{
+    /* A span is a part of a file that is still being written, and will probably be large. */
+    return content->length > REPLICA_LEAF_IDS_SMALL_MAX || replica_span_is(content);
+}
+
 bool replica_object_head_covers(const struct replica_extent *extent)
 {
     /* A chunk with a prefix lies in several objects, and changes with each append. */
-    if (extent->is_hole || extent->prefix.n > 0)
-        return false;
-
-    /* A span is a part of a file that is still being written, and will probably be large. */
-    return extent->content.length > REPLICA_LEAF_IDS_SMALL_MAX || replica_span_is(&extent->content);
+    return !extent->is_hole && extent->prefix.n == 0 && replica_object_head_is_large(&extent->content);
 }
 
 bool replica_object_head_next(const struct replica_extent *extents, size_t n,
@@ -99,7 +102,8 @@ static int copy_leaf_ids(const uint8_t *head, size_t size, const struct extent_i
 
     const uint8_t *ids = head + index->head_size - n * sizeof chunks->leaves;
     for (size_t i = 0; replica_object_head_next(index->extents, index->n, &cursor, &chunk); i++) {
-        chunks[i].offset = chunk.offset;
+        chunks[i].offset = (uint32_t)chunk.offset;
+        chunks[i].size = (uint32_t)replica_extent_size(&chunk);
         memcpy(&chunks[i].leaves, ids + i * sizeof chunks->leaves, sizeof chunks->leaves);
     }
 
@@ -120,4 +124,31 @@ int replica_object_head_read(const uint8_t *data, size_t size, struct replica_he
     rv = copy_leaf_ids(data, size, &index, ret_chunks, ret_n);
     free(index.extents);
     return rv;
+}
+
+int replica_object_head_prove(const struct replica_head_chunk *chunks, size_t n,
+                              const struct replica_extent *chunk, const struct replica_hash *chunk_id,
+                              const struct replica_leaf_ids **ret_leaves)
+{
+    const uint64_t size = replica_extent_size(chunk);
+    size_t i = 0;
+
+    assert(chunk->count == 1);
+    assert(replica_object_head_covers(chunk));
+
+    /* An edited file inherits the chunks of other contents, so only the place identifies a chunk. */
+    while (i < n && (chunks[i].offset != chunk->offset || chunks[i].size != size))
+        i++;
+
+    /* The last chunk of a growing file may be located at the beginning of a later version's chunk. */
+    if (i == n)
+        return size < REPLICA_CHUNK_SIZE ? REPLICA_E_NOTFOUND : REPLICA_E_MISMATCH;
+
+    const size_t leaves_n = (size + REPLICA_LEAF_SIZE - 1) / REPLICA_LEAF_SIZE;
+    if (!replica_merkle_verify_page(chunk_id, chunks[i].leaves.ids, leaves_n) &&
+        !REPLICA_MUTANT(LEAVES_TRUST_LEAF_IDS))
+        return REPLICA_E_MISMATCH;
+
+    *ret_leaves = &chunks[i].leaves;
+    return 0;
 }

@@ -117,6 +117,33 @@ static void a_head_without_leaf_ids_is_the_index_of_earlier_releases(void **stat
     assert_only_index(last_chunks, 600 /* Their ids exceed the limit of a head. */, REPLICA_HEAD_LEAF_IDS);
 }
 
+static void leaf_ids_are_found_by_their_place_and_proven(void **state)
+{
+    static const uint8_t data[LEAF + 100] = {7};
+    struct replica_head_chunk listed = {.offset = 1000, .size = sizeof data};
+    struct replica_extent chunk = extent_of(5 * MIB + sizeof data, 6, 1);
+    const struct replica_leaf_ids *leaves;
+    struct replica_hash id;
+
+    (void)state;
+    chunk.offset = listed.offset;
+    replica_merkle_chunk(data, sizeof data, &id);
+    (void)replica_merkle_leaves(data, sizeof data, listed.leaves.ids);
+    assert_int_equal(replica_object_head_prove(&listed, 1, &chunk, &id, &leaves), 0);
+    assert_ptr_equal(leaves, &listed.leaves);
+
+    listed.leaves.ids[1].bytes[0] ^= 1;
+    assert_int_equal(replica_object_head_prove(&listed, 1, &chunk, &id, &leaves), REPLICA_E_MISMATCH);
+
+    /* An earlier version of a growing file is no damage. */
+    chunk.content.length--;
+    assert_int_equal(replica_object_head_prove(&listed, 1, &chunk, &id, &leaves), REPLICA_E_NOTFOUND);
+
+    /* A whole chunk is always listed. */
+    chunk.first--;
+    assert_int_equal(replica_object_head_prove(&listed, 1, &chunk, &id, &leaves), REPLICA_E_MISMATCH);
+}
+
 /* The memo */
 
 static struct replica_hash hash_number(struct replica_leaf_memo *memo, uint32_t number)
@@ -173,6 +200,7 @@ int main(void)
         cmocka_unit_test(only_the_stored_chunks_of_large_contents_have_leaf_ids),
         cmocka_unit_test(an_aligned_head_ends_as_early_as_it_can),
         cmocka_unit_test(a_head_without_leaf_ids_is_the_index_of_earlier_releases),
+        cmocka_unit_test(leaf_ids_are_found_by_their_place_and_proven),
         cmocka_unit_test(the_memo_yields_the_leaf_ids_of_a_chunk),
         cmocka_unit_test(the_memo_is_small_until_an_upload_uses_it),
     };

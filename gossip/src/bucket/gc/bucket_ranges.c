@@ -6,7 +6,9 @@
 
 #define RANGES_MAX (1u << 17) /* One step sorts them. */
 
-#define PACK_INDEX_MIN 4096 /* An object with such an index has about 90 files. */
+/* An object with such an index has about 90 files. Leaf ids count as a part of the index too, but small
+ * files are never packed into an object that has them (bucket_upload_pack.c). */
+#define PACK_INDEX_MIN 4096
 
 struct bucket_range {
     struct replica_id object;

@@ -1,7 +1,12 @@
-/* Packs the spans of an upload into objects, in their order. Chunks of zeros become holes. */
+/* Packs the spans of an upload into objects. Chunks of zeros become holes.
+ *
+ * Large files, which get leaf ids, never share an object with other files. A pack of small files thus has a
+ * plain index. Nodes of 0.5 need that index to download neighbours together, and a wipe takes its size for
+ * the number of files (bucket_ranges.c). */
 #include "bucket/write/bucket_upload_transfer.h"
 
 #include "replica/merkle.h"
+#include "replica/object_head.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -125,6 +130,9 @@ static bool fits(const struct packer *packer, const struct replica_extent *exten
     const uint64_t size = replica_extent_size(extent);
     if (packer->extents_n == 0)
         return true;
+    if (replica_object_head_is_large(&extent->content) !=
+        replica_object_head_is_large(&packer->extents[0].content))
+        return false;
     if (packer->bytes + size > REPLICA_OBJECT_DATA_MAX ||
         packer->prefix_parts + extent->prefix.n > BUCKET_REGISTER_INHERITED_MAX ||
         (!continues && packer->extents_n == BUCKET_REGISTER_LOCATIONS_MAX))
@@ -178,12 +186,47 @@ static int pack_next(struct gossip_bucket *bucket, struct upload *upload, const 
     return append(packer, &extent, continues);
 }
 
+/* Moves the large files among the remaining spans before the others, and keeps the order within each kind.
+ * Otherwise each change between the kinds would end an object. */
+static int group_spans(struct packer *packer, struct bucket_plan *plan)
+{
+    struct bucket_span *large = NULL;
+    size_t large_n = 0, capacity = 0, others = plan->spans_n;
+
+    assert(packer->taken == 0);
+
+    for (size_t i = packer->span; i < plan->spans_n; i++) {
+        if (!replica_object_head_is_large(&plan->spans[i].content))
+            continue;
+        if (replica_grow(&large, large_n, &capacity, sizeof *large) != 0) {
+            free(large);
+            return REPLICA_E_NOMEM;
+        }
+        large[large_n++] = plan->spans[i];
+    }
+
+    if (large_n > 0) {
+        for (size_t i = plan->spans_n; i > packer->span; i--)
+            if (!replica_object_head_is_large(&plan->spans[i - 1].content))
+                plan->spans[--others] = plan->spans[i - 1];
+        memcpy(&plan->spans[packer->span], large, large_n * sizeof *large);
+    }
+
+    free(large);
+    packer->grouped_n = plan->spans_n;
+    return 0;
+}
+
 int bucket_upload_pack(struct gossip_bucket *bucket, struct upload *upload, struct bucket_span *ret_missing)
 {
     struct packer *packer = &upload->packer;
     int rv = 0;
     assert(packer->span < upload->plan.spans_n);
     while (rv == 0 && packer->span < upload->plan.spans_n) {
+        /* A plan gets further spans while it runs, such as those that a voter has refused to inherit. */
+        if (packer->span == packer->grouped_n && group_spans(packer, &upload->plan) != 0)
+            return REPLICA_E_NOMEM;
+
         const struct bucket_span *span = &upload->plan.spans[packer->span];
         rv = bucket->update->reads >= GOSSIP_STEP_READS_MAX ? REPLICA_E_AGAIN
                                                             : pack_next(bucket, upload, span, ret_missing);

@@ -1,8 +1,10 @@
 """Nodes of 0.5 read, collect, purge and recover objects that have leaf ids, and write objects without."""
 # Labels: gate
+import concurrent.futures
 import contextlib
 import os
 import pathlib
+import threading
 import unittest
 
 import buckets
@@ -11,9 +13,55 @@ import remora
 from bucket_cluster import BucketCluster
 from bucket_leaves import (MIB, OFFSETS, add_cache, download_leaves, file_data, index_of, leaf_ids, pages_of,
                            read_pages, store_only_in_bucket, upload)
+from http_servers import Proxy
+from metrics import metric
 
 SHORT = ("--bucket-gc-grace", "8", "--bucket-url-lifetime", "6")
 KEPT, GONE = file_data(1), file_data(2)
+
+
+class UploadGate(Proxy):
+    """Holds back the uploads of file data until it is opened."""
+
+    def __init__(self, upstream):
+        super().__init__(upstream)
+        self.arrived, self.opened, self.stored = (threading.Event() for _ in range(3))
+
+    def serve(self, handler):
+        is_upload = handler.command == "PUT" and "/v/data/" in handler.path
+        if is_upload:
+            self.arrived.set()
+            self.opened.wait(remora.READY_S)
+        super().serve(handler)
+        if is_upload:
+            self.stored.set()
+
+
+@releases.needs_0_5
+class RollbackDuringUpload(unittest.TestCase):
+    def test_the_writer_repeats_its_object_without_leaf_ids(self):
+        data = KEPT[:5 * MIB]
+        server = self.enterContext(buckets.server())
+        gate = self.enterContext(UploadGate(server.url))
+        cluster = self.enterContext(BucketCluster(1, server=server, endpoint=gate.url))
+        cluster.create("v")
+        voter, writer = cluster[1], add_cache(cluster)
+
+        # The writer asks for the registration while the voter is down, so it cannot know of the rollback.
+        put = self.enterContext(concurrent.futures.ThreadPoolExecutor()).submit(
+            writer.cli, "put", "v", "-", "/f", input=data)
+        self.assertTrue(gate.arrived.wait(remora.READY_S))
+        self.assertEqual(voter.stop(), 0)
+        gate.opened.set()
+        self.assertTrue(gate.stored.wait(remora.READY_S))
+        voter.program = releases.RELEASE_0_5
+        voter.start().wait_cluster()
+        put.result()
+
+        self.assertEqual(sorted(index_of(body)[1] for _, body in cluster.bodies("v/data/")), [1, 3])
+        self.assertGreater(metric(writer, "remora_bucket_sent_bytes_total"), 2 * len(data))
+        store_only_in_bucket(cluster, writer, "v")
+        self.assertTrue(voter.cli("cat", "v", "/f").stdout == data)
 
 
 @releases.needs_0_5
@@ -65,7 +113,10 @@ class Older(unittest.TestCase):
         writer = add_cache(self.cluster)
         writer.cli("put", "v", str(tree), "/tree")
         store_only_in_bucket(self.cluster, writer, "v")
-        self.assertIn(3, self.versions())
+
+        # The older cache downloads small files together only if it can read the index of their object.
+        indexes = [index_of(body) for _, body in self.cluster.bodies("v/data/")]
+        self.assertEqual(sorted((index[1], len(index[2])) for index in indexes), [(1, 99), (3, 1)])
 
         copy = tree.with_name("copy")
         self.add_older_cache("older").cli("get", "v", "/tree", str(copy))
@@ -85,6 +136,19 @@ class Older(unittest.TestCase):
 
         self.assertEqual(self.versions(), {1})
         read_pages(add_cache(self.cluster), "v", "f", pages_of(KEPT), OFFSETS)
+
+    def test_a_cache_that_has_written_and_read_leaves_is_rolled_back(self):
+        upload(self.cluster, "v", "/read", KEPT)
+        cache = add_cache(self.cluster)
+        read_pages(cache, "v", "read", pages_of(KEPT), OFFSETS)
+        self.assertGreater(metric(cache, "remora_scattered_bytes_total"), 0)
+        cache.cli("put", "v", "-", "/written", input=GONE)
+        self.assertEqual(self.versions(), {3})
+
+        for node in cache, self.cluster[1]:
+            releases.restart(node, releases.RELEASE_0_5)
+        releases.assert_files([cache, self.cluster[1]], "v", {"/read": KEPT, "/written": GONE})
+        cache.cli("volume", "verify", "v")
 
     def test_garbage_collection_after_a_rollback(self):
         kept, voter = self.roll_back_with_two_files(), self.cluster[1]

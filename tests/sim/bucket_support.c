@@ -1,5 +1,6 @@
 #include "bucket_support.h"
 
+#include "gossip/bucket_check.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
 
@@ -170,4 +171,22 @@ bool test_bucket_node_has(struct test_bucket *test, size_t node, const struct re
 {
     return replica_contents_state(world_peer(test->three.world, node)->contents, content) >=
            REPLICA_CONTENTS_FILLED;
+}
+
+uint64_t test_bucket_verify(struct test_bucket *test)
+{
+    static uint8_t checks_n;
+    struct gossip_bucket_check check = {.id = {{1, ++checks_n}}, .repairs = true, .path = {"", 0}};
+    const struct gossip_bucket_request bucket = {.kind = GOSSIP_BUCKET_CHECK, .check = &check};
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_BUCKET, .volume = test->three.volume, .bucket = &bucket};
+    struct gossip_bucket_check_page page = {.is_last = false};
+    for (; !page.is_last; check.page++) {
+        struct world_call *call = world_call_request(test->three.world, 0, &request);
+        assert_int_equal(world_call_wait(test->three.world, call), 0);
+        struct replica_pack_reader reader = {.data = world_call_answer(call)->data,
+                                             .size = world_call_answer(call)->size};
+        assert_int_equal(gossip_bucket_check_read_page(&reader, &page), 0);
+    }
+    return page.bad_objects;
 }

@@ -52,6 +52,9 @@ struct replica_content_id test_bucket_publish(struct test_bucket *test, size_t n
 /* The node reloads, and reads those bytes. */
 void test_bucket_see(struct test_bucket *test, size_t node, const char *path, size_t n, uint64_t seed);
 
+/* Node 0 has all versions read back from the bucket, and repaired. Returns the number of bad objects. */
+uint64_t test_bucket_verify(struct test_bucket *test);
+
 /* Whether the locations in the node's catalog that pass the filter cover the content. */
 bool test_bucket_covers(struct test_bucket *test, size_t node, const struct replica_content_id *content,
                         replica_catalog_filter_fn *counts);

@@ -1,7 +1,6 @@
 /* A growing file uploads about what was appended (gossip/src/bucket/write/bucket_append.h). */
 #include "point_support.h"
 
-#include "gossip/bucket_check.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
 #include "sim/purge.h"
@@ -82,25 +81,6 @@ static struct replica_object_range find_part(const struct log *log, char ret_pat
     return prefix.parts[1];
 }
 
-/* Reads all versions back from the bucket, repairs them, and returns the number of bad objects. */
-static uint64_t verify(struct log *log)
-{
-    static uint8_t checks_n;
-    struct gossip_bucket_check check = {.id = {{1, ++checks_n}}, .repairs = true, .path = {"", 0}};
-    const struct gossip_bucket_request bucket = {.kind = GOSSIP_BUCKET_CHECK, .check = &check};
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_BUCKET, .volume = log->test.three.volume, .bucket = &bucket};
-    struct gossip_bucket_check_page page = {.is_last = false};
-    for (; !page.is_last; check.page++) {
-        struct world_call *call = world_call_request(log->world, 0, &request);
-        assert_int_equal(world_call_wait(log->world, call), 0);
-        struct replica_pack_reader reader = {.data = world_call_answer(call)->data,
-                                             .size = world_call_answer(call)->size};
-        assert_int_equal(gossip_bucket_check_read_page(&reader, &page), 0);
-    }
-    return page.bad_objects;
-}
-
 /* A voter would serve a small file itself. */
 static void evict_copies(struct log *log)
 {
@@ -120,7 +100,7 @@ static void end(struct log *log)
     const struct world_bucket_traffic traffic = world_bucket_traffic(log->world, READER);
     assert_true(traffic.requests[GOSSIP_BUCKET_GET] <= REPLICA_PREFIX_PARTS_MAX);
     assert_in_range(traffic.requests[GOSSIP_BUCKET_FETCH], 1, replica_extent_slots(log->size));
-    assert_int_equal(verify(log), 0);
+    assert_int_equal(test_bucket_verify(&log->test), 0);
     test_sound(log->world);
     test_bucket_end(&log->test);
 }
@@ -268,7 +248,7 @@ static void append_does_not_rely_on_a_missing_object(void **state)
     append(&log, WRITER, 1, SETTLE_MS);
     assert_int_equal(last_location(&log).extent.prefix.n, 0);
     assert_false(test_bucket_node_has(&log.test, 1, &log.versions[log.n - 1]));
-    (void)verify(&log);
+    (void)test_bucket_verify(&log.test);
     end(&log);
 }
 
@@ -281,7 +261,7 @@ static void damaged_part_is_repaired(void **state)
     append(&log, WRITER, 3, SETTLE_MS);
     const uint32_t offset = find_part(&log, path).offset;
     assert_true(world_bucket_flip(log.test.bucket, path, offset));
-    assert_true(verify(&log) > 0);
+    assert_true(test_bucket_verify(&log.test) > 0);
     expect_all_versions(&log);
     end(&log);
 }
@@ -352,6 +332,34 @@ static void purge_of_a_neighbour_moves_only_the_later_parts(void **state)
     end(&log);
 }
 
+/* The leaf ids of the large file make its object's head as long as the index of a pack. */
+static void purge_moves_no_large_file_that_was_uploaded_with_a_growing_one(void **state)
+{
+    char path[WORLD_BUCKET_PATH_SIZE] = TEST_BUCKET "/";
+    struct log log;
+
+    (void)state;
+    begin(&log, BY_WRITER, configure_large_objects);
+    log.versions[log.n++] =
+        test_bucket_put(&log.test, WRITER, "large", 8 * REPLICA_CHUNK_SIZE - BY_WRITER, SEED + 2);
+    for (size_t i = 0; i < 2; i++)
+        test_bucket_publish(&log.test, WRITER, "growing", BY_WRITER + i * STEP, SEED + 3);
+    test_bucket_publish(&log.test, WRITER, WORLD_SECRET, BY_WRITER, SEED + 1);
+    world_run_for(log.world, SETTLE_MS);
+
+    const struct replica_id object = last_location(&log).object;
+    replica_catalog_object_key(&object, path + strlen(path));
+    assert_int_equal(world_view_reload(log.world, 0, &log.test.three.views[0]), 0);
+    assert_int_equal(
+        world_call_wait(log.world, world_purge_start(log.world, 0, &log.test.three.views[0], WORLD_SECRET)),
+        0);
+    assert_true(world_run_until(log.world, is_secret_gone, &log, COLLECT_MS));
+    world_run_for(log.world, COLLECT_MS);
+
+    assert_int_equal(world_bucket_count(log.test.bucket, path), 1);
+    test_bucket_end(&log.test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -366,6 +374,7 @@ int main(void)
         cmocka_unit_test(damaged_part_is_repaired),
         cmocka_unit_test(retired_prefix_stays_while_it_is_needed),
         cmocka_unit_test(purge_of_a_neighbour_moves_only_the_later_parts),
+        cmocka_unit_test(purge_moves_no_large_file_that_was_uploaded_with_a_growing_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -402,6 +402,29 @@ static void a_model_leaves_its_bucket_once_in_every_read_order(void **state)
     }
 }
 
+/* llama.cpp learns a file's size by a seek to its end, and then reads all of it in order. */
+static void a_loader_that_seeks_the_end_first_is_about_as_fast(void **state)
+{
+    double sums[2] = {0};
+    (void)state;
+
+    for (int seeks_end = 0; seeks_end < 2; seeks_end++)
+        for (uint64_t seed = 1; seed <= 4; seed++) {
+            struct fanout_options options;
+            begin_model(&options, 0 /* in order */);
+            options.seed = seed;
+            options.files = 1;
+            options.size = 130 * MIB;
+            options.rate = 160 * GBIT / 1000;
+            options.join_over = 2;
+            options.bucket = true;
+            options.seeks_end = seeks_end;
+            sums[seeks_end] += run_and_forget(&options).last;
+        }
+    print_message("%.2f T from the start, %.2f T after a seek\n", sums[0] / 4, sums[1] / 4);
+    assert_true(sums[1] < 1.1 * sums[0]);
+}
+
 /* The bucket's link alone needs 7 s. */
 static void a_small_model_loses_little_time_at_its_start(void **state)
 {
@@ -584,6 +607,7 @@ int main(void)
         cmocka_unit_test(warmed_shards_spread_whatever_order_they_are_read_in),
         cmocka_unit_test(a_long_link_between_zones_is_filled),
         cmocka_unit_test(a_model_leaves_its_bucket_once_in_every_read_order),
+        cmocka_unit_test(a_loader_that_seeks_the_end_first_is_about_as_fast),
         cmocka_unit_test(a_small_model_loses_little_time_at_its_start),
         cmocka_unit_test(readers_keep_up_with_the_first_at_a_fast_bucket),
         cmocka_unit_test(one_reader_gets_7_gb_per_second_from_a_distant_bucket),

@@ -29,7 +29,7 @@ static const struct loader {
     {"epoch-file", 75, 1260},
     {"epoch-mapped", 75, 1230},
     {"epoch-small-files", 86, 850},
-    {"gguf", 144, 2200},
+    {"gguf", 144, 1780},
     {"hdf5", 12, 1390},
     {"lance", 3, 220},
     {"parquet-all", 108, 1870},
@@ -127,8 +127,8 @@ static bool is_stored(const struct gossip_peer_request *request)
 /* A mount knows weights by their names, and never reads them by leaves. */
 static bool asks_for_leaves(struct thread *thread, const struct file *file)
 {
-    if (thread->lacks_leaves || strstr(file->path, ".safetensors") != NULL ||
-        strstr(file->path, ".gguf") != NULL)
+    if (thread->lacks_leaves ||
+        gossip_planner_is_model((struct replica_path){file->path, strlen(file->path)}))
         return false;
 
     thread->leaves = (struct gossip_leaves_read){.volume = replay.volume,

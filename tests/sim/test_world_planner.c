@@ -3,7 +3,7 @@
 
 #include "gossip/answer.h"
 #include "replica/merkle.h"
-#include "transfer/swarm.h"
+#include "transfer/planner.h"
 
 #include <stdio.h>
 
@@ -84,7 +84,8 @@ static struct replica_id open_latest(void)
 }
 
 /* count: chunks; 0: all. */
-static int miss(struct replica_id view, const struct files *files, size_t i, uint32_t count)
+static struct world_call *start_miss(struct replica_id view, const struct files *files, size_t i,
+                                     uint32_t count)
 {
     const char *path = path_of(files, i);
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FETCH,
@@ -94,7 +95,12 @@ static int miss(struct replica_id view, const struct files *files, size_t i, uin
                                                 .view = view,
                                                 .read.path = {path, strlen(path)}};
 
-    return world_call_wait(three.world, world_call_request(three.world, READER, &request));
+    return world_call_request(three.world, READER, &request);
+}
+
+static int miss(struct replica_id view, const struct files *files, size_t i, uint32_t count)
+{
+    return world_call_wait(three.world, start_miss(view, files, i, count));
 }
 
 static void read_first(struct replica_id view, const struct files *files, size_t n, uint32_t count)
@@ -200,6 +206,88 @@ static void a_pass_goes_on_after_its_sources_were_unreachable(void **state)
     assert_int_equal(count_cached(&files, 0), IMAGES);
 }
 
+static void a_reload_ends_the_rest_after_a_pass(void **state)
+{
+    const struct files old = publish("d", IMAGES, IMAGE, 0, 1 /* version */);
+    const struct replica_id view = open_latest();
+    (void)state;
+
+    read_first(view, &old, READ, 0);
+    assert_int_equal(count_cached(&old, 0), IMAGES);
+
+    const struct files new = publish("d", IMAGES, IMAGE, 0, 2 /* version */);
+    assert_int_equal(world_view_reload(three.world, READER, &view), 0);
+    for (size_t i = READ; i < 2 * READ; i++)
+        assert_int_equal(miss(view, &new, i, 0), 0);
+    world_run_for(three.world, 3000);
+    assert_int_equal(count_cached(&new, 0), IMAGES);
+}
+
+/* The files that only a prefetch wants. */
+static size_t count_fetching(const struct files *files)
+{
+    size_t n = 0;
+
+    for (size_t i = READ; i < files->n; i++)
+        n +=
+            gossip_swarm_is_fetching(gossip_peer_swarm(world_peer(three.world, READER)), &files->contents[i]);
+    return n;
+}
+
+/* Leaves a tree whose orders are stuck on the link, and returns when its last miss was made. */
+static uint64_t begin_stuck_pass(struct replica_id view, const struct files *files)
+{
+    for (size_t i = 0; i < READ - 1; i++)
+        assert_int_equal(miss(view, files, i, 0), 0);
+    for (size_t node = 0; node < READER; node++)
+        world_link_clog(three.world, node, READER, 2 * SWARM_READER_MS);
+
+    const uint64_t missed_ms = world_now(three.world);
+    start_miss(view, files, READ - 1, 0);
+    world_run_for(three.world, 10);
+    assert_true(count_fetching(files) > 0);
+    return missed_ms;
+}
+
+static void orders_are_cancelled_when_their_reader_has_gone(void **state)
+{
+    const struct files files = publish("d", IMAGES, IMAGE, 0, 1 /* version */);
+    (void)state;
+
+    const uint64_t gone_ms = begin_stuck_pass(open_latest(), &files) + SWARM_READER_MS;
+    world_run_for(three.world, gone_ms - 100 - world_now(three.world));
+    assert_true(count_fetching(&files) > 0);
+    world_run_for(three.world, 200);
+    assert_int_equal(count_fetching(&files), 0);
+}
+
+/* The misses of a view stay within its subdirectory, so each view has a tree of its own. */
+static void orders_are_cancelled_when_their_tree_makes_way(void **state)
+{
+    static const char *const DIRECTORIES[PLANNER_SCOPES_MAX] = {"0", "1", "2", "3", "4", "5", "6", "7"};
+    const struct files first = publish("d", IMAGES, IMAGE, 0, 1 /* version */);
+    struct files others[PLANNER_SCOPES_MAX];
+    struct replica_id views[PLANNER_SCOPES_MAX];
+    (void)state;
+
+    for (size_t i = 0; i < PLANNER_SCOPES_MAX; i++)
+        others[i] = publish(DIRECTORIES[i], READ, IMAGE, 0, 2 + i /* version */);
+    for (size_t i = 0; i < PLANNER_SCOPES_MAX; i++) {
+        views[i] = open_view((struct replica_view_options){.sub = {DIRECTORIES[i], 1}});
+        others[i].directory = "";
+    }
+
+    const uint64_t gone_ms = begin_stuck_pass(open_latest(), &first) + SWARM_READER_MS;
+    for (size_t i = 0; i < PLANNER_SCOPES_MAX; i++) {
+        assert_true(count_fetching(&first) > 0);
+        for (size_t file = 0; file < READ; file++)
+            start_miss(views[i], &others[i], file, 0);
+        world_run_for(three.world, 10);
+    }
+    assert_true(world_now(three.world) < gone_ms);
+    assert_int_equal(count_fetching(&first), 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -211,6 +299,9 @@ int main(void)
         TEST(a_view_of_a_subdirectory_gets_its_small_files),
         TEST(the_views_of_one_snapshot_are_planned_together),
         TEST(a_pass_goes_on_after_its_sources_were_unreachable),
+        TEST(a_reload_ends_the_rest_after_a_pass),
+        TEST(orders_are_cancelled_when_their_reader_has_gone),
+        TEST(orders_are_cancelled_when_their_tree_makes_way),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -33,4 +33,7 @@ uint64_t gossip_planner_capacity(uint64_t cache_bytes);
 /* A hash that is equal for names that differ only in their digits, as those of a model's shards do. */
 uint64_t gossip_planner_name_pattern(struct replica_path name);
 
+/* Whether the path names a model's weights, whose loaders read whole tensors or map the file. */
+bool gossip_planner_is_model(struct replica_path path);
+
 #endif

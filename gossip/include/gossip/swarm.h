@@ -93,7 +93,7 @@ struct gossip_swarm_directory {
                   struct replica_bases *ret_bases);
     /* Two newer versions of the content are here or coming, so no difference needs it. It is set if `bases` is. */
     void (*superseded)(void *context, const struct replica_content_id *content);
-    /* For the planner, which calls these three only for events with a place. `walk` returns as replica_map_files,
+    /* For the planner, which calls these four only for events with a place. `walk` returns as replica_map_files,
      * or NOTFOUND if the view is closed, and *reads grows. */
     int (*walk)(void *context, const struct gossip_planner_walk *walk, size_t *reads);
     /* An estimate of the size of all files that a view shows; UINT64_MAX: there is none. */
@@ -101,6 +101,8 @@ struct gossip_swarm_directory {
     /* Requests a small content as a prefetch. This steps the swarm, and has the errors of a step. */
     int (*prefetch)(void *context, const struct replica_id *volume, const struct replica_content_id *content,
                     uint64_t token);
+    /* Ends such a request without an answer, and steps the swarm too. */
+    int (*cancel)(void *context, uint64_t token);
     /* Whether the content may be prefetched: it has not been purged since it was listed. NULL: always. */
     bool (*may_prefetch)(void *context, const struct replica_id *volume,
                          const struct replica_content_id *content);

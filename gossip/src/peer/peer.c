@@ -241,6 +241,12 @@ static int prefetch_content(void *context, const struct replica_id *volume,
     return request_for_module(context, &request);
 }
 
+static int cancel_prefetch(void *context, uint64_t token)
+{
+    return request_for_module(context,
+                              &(struct gossip_peer_request){.kind = GOSSIP_PEER_CANCEL, .token = token});
+}
+
 static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_options *options)
 {
     const struct gossip_bucket wiring = {.options = options->bucket,
@@ -343,6 +349,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .walk = peer_places_walk,
                                                .view_bytes = peer_places_view_bytes,
                                                .prefetch = prefetch_content,
+                                               .cancel = cancel_prefetch,
                                                .may_prefetch = may_prefetch,
                                                .caches = caches};
     struct gossip_control_options control = options->control;

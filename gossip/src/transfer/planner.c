@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define SPARE_PART 10 /* One part in so many of the cache is left to other data. */
 
@@ -26,6 +27,35 @@ uint64_t gossip_planner_name_pattern(struct replica_path name)
         if (name.text[i] < '0' || name.text[i] > '9')
             hash = gossip_mix(hash ^ (uint8_t)name.text[i]);
     return hash;
+}
+
+static bool has_text_at(struct replica_path path, size_t at, const char *text)
+{
+    assert(at <= path.size);
+
+    return strlen(text) <= path.size - at && memcmp(path.text + at, text, strlen(text)) == 0;
+}
+
+static bool ends_with(struct replica_path path, const char *suffix)
+{
+    return strlen(suffix) <= path.size && has_text_at(path, path.size - strlen(suffix), suffix);
+}
+
+bool gossip_planner_is_model(struct replica_path path)
+{
+    static const char *const SUFFIXES[] = {".safetensors", ".gguf", ".pt", ".pth", ".ckpt", ".distcp"};
+
+    for (size_t i = 0; i < sizeof SUFFIXES / sizeof SUFFIXES[0]; i++)
+        if (ends_with(path, SUFFIXES[i]))
+            return true;
+
+    /* Tokenized data sets end in .bin too, and are read in short records. */
+    if (!ends_with(path, ".bin"))
+        return false;
+    for (size_t at = 0; at < path.size; at++)
+        if (has_text_at(path, at, "pytorch_model"))
+            return true;
+    return false;
 }
 
 /* Locations and scopes */
@@ -66,18 +96,11 @@ bool planner_location_is_visible(const struct planner_location *location,
            replica_id_equal(&location->view, &miss->place->view);
 }
 
-void planner_scope_use(struct planner *planner, struct replica_list *list, struct planner_scope *scope,
-                       const struct gossip_swarm_event *miss)
+void planner_scope_use(struct planner *planner, struct replica_list *list, struct planner_scope *scope)
 {
     scope->used_ms = planner->swarm->now_ms;
     replica_list_remove(list, &scope->link);
     replica_list_append(list, &scope->link);
-
-    /* The earlier view may have been closed. */
-    if (miss->place != NULL && planner_location_is_visible(&scope->directory, miss)) {
-        scope->directory.view = miss->place->view;
-        scope->directory.snapshot = miss->place->snapshot;
-    }
 }
 
 /* The module */
@@ -94,6 +117,13 @@ void planner_note_want(struct planner *planner, const struct gossip_swarm_event 
     if (event->place != NULL && event->place->is_distant &&
         gossip_budget_credit(planner->swarm->budget, &event->volume, &event->content) > 0)
         swarm_fetch_prefetch(planner->swarm, &event->volume, &event->content, SWARM_PACE_MIN);
+
+    /* A model's loader that begins at the end of a file is no reader of columns. llama.cpp seeks there to learn
+     * the size, for which glibc reads the last block, and torch.load reads the index of a zip archive. */
+    struct swarm_fetch *fetch = swarm_fetch_find(planner->swarm, &event->content);
+    if (event->place != NULL && fetch != NULL && fetch->large != NULL &&
+        gossip_planner_is_model(event->place->path))
+        fetch->large->began_at_end = false;
 
     /* A miss without a place leads to no other file, but still shows how its own file is read. */
     if (event->content.length > GOSSIP_SWARM_SMALL_MAX && (event->place != NULL || is_reader))

@@ -42,11 +42,12 @@ struct planner_scope {
 struct planner {
     struct gossip_swarm *swarm;
     struct replica_list series, trees; /* scopes, by their latest miss */
-    uint64_t unlisted_until_ms;        /* No directory is listed for a series before this time. */
+    uint64_t displaces_at_ms;          /* No new listing displaces a series before this time. */
 
     struct planner_location misses[PLANNER_MISSES_MAX]; /* a ring */
     uint64_t misses_n;
-    struct replica_table orders; /* of trees, by their tokens */
+    struct replica_table orders;   /* of trees, by their tokens */
+    struct replica_list withdrawn; /* orders that have to be cancelled */
     uint64_t orders_n;
 };
 
@@ -69,12 +70,11 @@ bool planner_path_equal(struct replica_path a, struct replica_path b);
  * NOMEM. */
 int planner_location_set(struct planner_location *location, const struct gossip_swarm_event *miss,
                          struct replica_path path);
-/* Whether the location is in the snapshot of a miss that has a place. */
+/* Whether a miss that has a place is in the location's snapshot, or in a later one of the location's view. */
 bool planner_location_is_visible(const struct planner_location *location,
                                  const struct gossip_swarm_event *miss);
-/* Makes the scope the latest of its list, and lets it continue in the view of the miss. */
-void planner_scope_use(struct planner *planner, struct replica_list *list, struct planner_scope *scope,
-                       const struct gossip_swarm_event *miss);
+/* Makes the scope the latest of its list. */
+void planner_scope_use(struct planner *planner, struct replica_list *list, struct planner_scope *scope);
 
 /* planner_window.c */
 
@@ -96,8 +96,8 @@ void planner_series_check_invariants(const struct planner *planner);
 /* planner_tree.c */
 
 void planner_tree_note_miss(struct planner *planner, const struct gossip_swarm_event *miss);
-/* Orders the next files. The peer calls it in its timer steps, outside of a step of the swarm. Errors: those
- * of the directory's `prefetch`. */
+/* Cancels the orders that no reader needs, and orders the next files. The peer calls it in its timer steps,
+ * outside of a step of the swarm. Errors: those of the directory's `prefetch` and `cancel`. */
 int planner_tree_advance(struct planner *planner, struct gossip_update *update);
 /* Takes the answers to these orders out of an update, before the shell sees it. */
 void planner_tree_take_answers(struct planner *planner, struct gossip_update *update);

@@ -8,6 +8,9 @@
  * A reader of every n-th file, of columns or of short records matches none of them. A file that is wanted
  * waits until the budget (gossip/budget.h) has credit.
  *
+ * A listing belongs to one snapshot. After a reload, the next miss lists the directory again, and the new
+ * series inherits what is known about the files that have not changed.
+ *
  * The misses of a volume whose directory is unknown form an *unlisted* series. It has only the files that
  * were missed, so nothing else is prefetched for it. */
 #include "transfer/planner.h"
@@ -21,7 +24,7 @@
 
 #define FILES_MAX   256
 #define ENTRIES_MAX 400 /* of a directory, that one listing visits */
-#define LISTING_MS  100 /* between listings that fail, or that displace a series */
+#define LISTING_MS  100 /* between listings that displace a series */
 #define AHEAD_MAX   7   /* files, or headers */
 /* At most this part of a file is prefetched for a reader that has read only the one before. */
 #define START_PART 4
@@ -33,6 +36,7 @@ enum wanted { WANTED_NOT, WANTED_HEADER, WANTED_START, WANTED_AHEAD, WANTED_SHAR
 struct file {
     struct replica_content_id content;
     uint64_t name, pattern; /* hashes; 0 in an unlisted series */
+    uint64_t absent_at;     /* a hash of the latest place whose listing lacked this content; 0: none */
     uint32_t read_to;       /* the chunk after its latest miss; 0: it has had none */
     bool is_entered;        /* A reader has jumped into it. */
     bool has_head_start;
@@ -285,12 +289,15 @@ static void follow_miss(const struct gossip_swarm *swarm, struct series *series,
     if (series->wants_shards && !wants_shards)
         want_nothing(series);
 
-    if (wants_shards && !series->wants_shards) {
+    if (wants_shards) {
+        if (!series->wants_shards)
+            series->current = at;
         series->wants_shards = true;
-        series->current = at;
+
+        /* This is repeated for each miss, because a reload may have replaced some shards. */
         for (size_t i = 0; i < series->n; i++)
             want(series, i, series->files[i].pattern == pattern ? WANTED_SHARD : WANTED_NOT);
-    } else if (!wants_shards && is_listed(series)) {
+    } else if (is_listed(series)) {
         follow_order(swarm, series, at);
         look_past_end(swarm, series, at);
     }
@@ -388,8 +395,9 @@ static int add_file(void *context, struct replica_path path, const struct replic
     return series->n == FILES_MAX;
 }
 
-/* Leaves the series empty if the directory cannot be listed. */
-static void list_files(const struct gossip_swarm *swarm, struct series *series, struct replica_path first)
+/* Leaves the series empty if the directory cannot be listed. Errors: UNAVAILABLE (the view has not received
+ * these names yet), and those of a walk. */
+static int list_files(const struct gossip_swarm *swarm, struct series *series, struct replica_path first)
 {
     struct replica_buffer position = {0};
     struct listing listing = {series, planner_path_in(&series->scope.directory.path)};
@@ -403,9 +411,12 @@ static void list_files(const struct gossip_swarm *swarm, struct series *series, 
 
     series->n = 0;
     const int rv = swarm->directory.walk(swarm->directory.context, &walk, &swarm->update->reads);
-    if (rv < 0 && rv != REPLICA_E_AGAIN)
-        series->n = 0;
     replica_buffer_close(&position);
+    if (rv >= 0 || rv == REPLICA_E_AGAIN)
+        return 0;
+
+    series->n = 0;
+    return rv;
 }
 
 /* Returns n if no file has the content. With a name, that has to match too. */
@@ -448,60 +459,56 @@ static void add_series(struct planner *planner, struct series *series)
     if (planner->series.n == PLANNER_SCOPES_MAX)
         end_series(planner, REPLICA_ITEM(planner->series.first, struct series, scope.link));
 
-    series->scope.used_ms = planner->swarm->now_ms;
     replica_list_append(&planner->series, &series->scope.link);
 }
 
-/* The series of the miss's directory. NULL: the view's snapshot does not show that file, or is not listed
- * now. */
-static struct series *open_listed(struct planner *planner, const struct gossip_swarm_event *miss,
+/* The series that has the missed file under its name. One of the miss's snapshot is preferred to one from
+ * before a reload of its view. NULL: there is none. */
+static struct series *find_listed(const struct planner *planner, const struct gossip_swarm_event *miss,
                                   size_t *ret_at)
 {
-    const struct gossip_swarm *swarm = planner->swarm;
+    struct series *found = NULL;
     struct replica_path directory, name;
 
     replica_path_split(miss->place->path, &directory, &name);
-    REPLICA_LIST_EACH (struct series, series, &planner->series, scope.link)
-        if (planner_location_is_visible(&series->scope.directory, miss) &&
-            planner_path_equal(planner_path_in(&series->scope.directory.path), directory) &&
-            (*ret_at = find_file(series, &miss->content, name)) < series->n)
-            return series;
+    REPLICA_LIST_EACH (struct series, series, &planner->series, scope.link) {
+        if (!planner_location_is_visible(&series->scope.directory, miss) ||
+            !planner_path_equal(planner_path_in(&series->scope.directory.path), directory))
+            continue;
 
-    struct series *series = swarm->now_ms < planner->unlisted_until_ms ? NULL : calloc(1, sizeof *series);
-    if (series == NULL)
-        return NULL;
+        const size_t at = find_file(series, &miss->content, name);
+        if (at == series->n)
+            continue;
 
-    /* A long directory is listed from the missed file on. */
-    if (planner_location_set(&series->scope.directory, miss, directory) == 0)
-        list_files(swarm, series, ANY_NAME);
-    if (find_file(series, &miss->content, name) == series->n)
-        list_files(swarm, series, miss->place->path);
-    *ret_at = series->current = find_file(series, &miss->content, name);
-
-    if (series->current == series->n || planner->series.n == PLANNER_SCOPES_MAX)
-        planner->unlisted_until_ms = swarm->now_ms + LISTING_MS;
-    if (series->current == series->n) {
-        free_series(planner, series);
-        return NULL;
+        found = series;
+        *ret_at = at;
+        if (series->scope.directory.snapshot == miss->place->snapshot)
+            break;
     }
-    add_series(planner, series);
-    return series;
+    return found;
+}
+
+/* The unlisted series of the miss's volume, if it has one. */
+static struct series *find_unlisted(const struct planner *planner, const struct gossip_swarm_event *miss)
+{
+    REPLICA_LIST_EACH (struct series, series, &planner->series, scope.link)
+        if (!is_listed(series) && replica_id_equal(&series->scope.directory.volume, &miss->volume))
+            return series;
+    return NULL;
 }
 
 /* The unlisted series of the miss's volume, which gets the missed file. NULL: there is no memory. */
 static struct series *open_unlisted(struct planner *planner, const struct gossip_swarm_event *miss,
                                     size_t *ret_at)
 {
-    struct series *series = NULL;
+    struct series *series = find_unlisted(planner, miss);
 
-    REPLICA_LIST_EACH (struct series, other, &planner->series, scope.link)
-        if (!is_listed(other) && replica_id_equal(&other->scope.directory.volume, &miss->volume))
-            series = other;
     if (series == NULL) {
         series = calloc(1, sizeof *series);
         if (series == NULL)
             return NULL;
         series->scope.directory.volume = miss->volume;
+        series->scope.used_ms = planner->swarm->now_ms;
         add_series(planner, series);
     }
 
@@ -514,6 +521,130 @@ static struct series *open_unlisted(struct planner *planner, const struct gossip
     return series;
 }
 
+/* Lists the miss's directory into a series that is in no list yet, and whose current file is the missed one.
+ * Errors: NOTFOUND (the snapshot does not show that content at that path), NOMEM, and those of list_files. */
+static int list_series(const struct gossip_swarm *swarm, const struct gossip_swarm_event *miss,
+                       struct series **ret_series)
+{
+    struct replica_path directory, name;
+    struct series *series = calloc(1, sizeof *series);
+    if (series == NULL)
+        return REPLICA_E_NOMEM;
+
+    replica_path_split(miss->place->path, &directory, &name);
+    int rv = planner_location_set(&series->scope.directory, miss, directory);
+    if (rv != 0)
+        goto fail;
+
+    /* A long directory is listed from the missed file on. */
+    rv = list_files(swarm, series, ANY_NAME);
+    if (find_file(series, &miss->content, name) == series->n)
+        rv = list_files(swarm, series, miss->place->path);
+    if (rv != 0)
+        goto fail;
+
+    series->current = find_file(series, &miss->content, name);
+    if (series->current < series->n) {
+        *ret_series = series;
+        return 0;
+    }
+    rv = REPLICA_E_NOTFOUND;
+
+fail:
+    replica_buffer_close(&series->scope.directory.path);
+    free(series);
+    return rv;
+}
+
+/* Moves the reader's pattern, and the prefetches of unchanged files, to the listing of a newer snapshot. A
+ * mount that follows its volume reloads with every commit, and must not begin the planning again. */
+static void inherit(struct series *series, struct series *old)
+{
+    series->scope.used_ms = old->scope.used_ms;
+    series->scope.sample = old->scope.sample;
+    series->is_due = old->is_due;
+    series->passed = old->passed;
+    series->has_company = old->has_company;
+    series->had_head_start = old->had_head_start;
+    series->has_read_headers = old->has_read_headers;
+    series->jumped_to = old->jumped_to;
+    series->wants_shards = old->wants_shards;
+
+    for (size_t from = 0; from < old->n; from++) {
+        struct file *file = &old->files[from];
+        size_t to = 0;
+        while (to < series->n && series->files[to].name != file->name)
+            to++;
+        if (to == series->n || !replica_content_id_equal(&series->files[to].content, &file->content))
+            continue;
+
+        series->files[to] = *file;
+        if (from == old->current)
+            series->current = to;
+
+        /* The end of the old series must not end this prefetch. */
+        file->wanted = file->begun = WANTED_NOT;
+    }
+}
+
+/* Whether the file was missed at that place before, and a listing has not shown it there. */
+static bool is_known_absent(const struct series *series, const struct gossip_swarm_event *miss,
+                            uint64_t place_hash)
+{
+    if (series == NULL)
+        return false;
+
+    for (const struct file *file = series->files; file < series->files + series->n; file++)
+        if (file->absent_at == place_hash && replica_content_id_equal(&file->content, &miss->content))
+            return true;
+    return false;
+}
+
+/* The series that plans for a miss with a place. NULL: there is no memory. */
+static struct series *open_series(struct planner *planner, const struct gossip_swarm_event *miss,
+                                  size_t *ret_at)
+{
+    const struct gossip_planner_place *place = miss->place;
+    const uint64_t place_hash = replica_table_hash(place->snapshot, place->path.text, place->path.size) | 1;
+    const uint64_t now_ms = planner->swarm->now_ms;
+    struct series *old = find_listed(planner, miss, ret_at), *series;
+
+    if (old != NULL && old->scope.directory.snapshot == place->snapshot) {
+        old->scope.directory.view = place->view; /* A reload of this view finds the series by it. */
+        return old;
+    }
+
+    /* A file that was renamed in the view, or opened before a reload, is in no listing of this snapshot, so
+     * it is looked for only once. Random reads in many directories would list one for each miss. */
+    const bool displaces = old == NULL && planner->series.n == PLANNER_SCOPES_MAX;
+    int rv;
+    if (is_known_absent(old != NULL ? old : find_unlisted(planner, miss), miss, place_hash))
+        rv = REPLICA_E_NOTFOUND;
+    else if (displaces && now_ms < planner->displaces_at_ms)
+        rv = REPLICA_E_BUSY;
+    else
+        rv = list_series(planner->swarm, miss, &series);
+
+    /* The other files that a program has opened before a reload are probably in the old listing too. */
+    if (rv != 0) {
+        series = old != NULL ? old : open_unlisted(planner, miss, ret_at);
+        if (series != NULL && rv == REPLICA_E_NOTFOUND)
+            series->files[*ret_at].absent_at = place_hash;
+        return series;
+    }
+
+    *ret_at = series->current;
+    series->scope.used_ms = now_ms;
+    if (displaces)
+        planner->displaces_at_ms = now_ms + LISTING_MS;
+    if (old != NULL) {
+        inherit(series, old);
+        end_series(planner, old);
+    }
+    add_series(planner, series);
+    return series;
+}
+
 void planner_series_note_miss(struct planner *planner, const struct gossip_swarm_event *miss)
 {
     const struct gossip_swarm *swarm = planner->swarm;
@@ -521,14 +652,16 @@ void planner_series_note_miss(struct planner *planner, const struct gossip_swarm
 
     assert(miss->content.length > GOSSIP_SWARM_SMALL_MAX);
 
-    struct series *series = miss->place == NULL ? NULL : open_listed(planner, miss, &at);
-    if (series == NULL && (series = open_unlisted(planner, miss, &at)) == NULL)
+    struct series *series =
+        miss->place != NULL ? open_series(planner, miss, &at) : open_unlisted(planner, miss, &at);
+    if (series == NULL)
         return;
+    assert(at < series->n);
 
     /* After a pause, the reader is probably another program. */
     if (swarm->now_ms >= series->scope.used_ms + SWARM_READER_MS && !series->wants_shards)
         forget_jumps(series);
-    planner_scope_use(planner, &planner->series, &series->scope, miss);
+    planner_scope_use(planner, &planner->series, &series->scope);
 
     count_miss(swarm, series, at, miss->first,
                miss->count == 0 ? chunks_of(&series->files[at]) : miss->first + miss->count);

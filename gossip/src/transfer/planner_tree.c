@@ -8,6 +8,9 @@
  * files at once, and so earns a growing window. A reader in random order does not, so it gets an advance
  * once it is expected to read all files.
  *
+ * A tree's orders are *withdrawn* when its reader has gone or the tree is closed, and are cancelled before any
+ * new order is made. So the windows of the open trees bound all orders.
+ *
  * Invariant: a tree's ordered_cost is the cost of its orders that have no final answer yet. */
 #include "transfer/planner.h"
 
@@ -26,6 +29,7 @@
 /* A miss waits at the peer behind the orders in flight. So their window adapts as in LEDBAT (RFC 6817): it
  * grows while they take at most QUEUEING_MS longer than the fastest one did, and shrinks otherwise. */
 #define WINDOW_MIN  ((uint64_t)512 << 10)
+#define WINDOW_MAX  ((uint64_t)64 << 20) /* at most 1,024 files, at the budget's lowest cost */
 #define QUEUEING_MS 25
 
 /* Results of visits that interrupt a walk. */
@@ -45,6 +49,7 @@ struct tree {
     uint64_t skips;
     uint64_t rests_until_ms; /* after the end of a pass */
 
+    struct replica_list orders;
     /* The budget is charged only when a file arrives, so these count against its credit. */
     uint64_t ordered_cost;
     uint64_t failed_cost; /* since the last arrival */
@@ -53,8 +58,9 @@ struct tree {
 
 struct order {
     struct replica_slot slot;
+    struct replica_link link; /* in its tree, or among the withdrawn orders */
     uint64_t token;
-    struct tree *tree;
+    struct tree *tree; /* NULL: it was withdrawn, and has left the table */
     uint64_t cost, began_ms;
 };
 
@@ -203,17 +209,68 @@ static int order_file(struct planner *planner, struct tree *tree, const struct r
         return 0;
     }
 
+    replica_list_append(&tree->orders, &order->link);
     tree->ordered_cost += order->cost;
     return directory->prefetch(directory->context, &tree->scope.directory.volume, content, order->token);
 }
 
-static void free_order(struct planner *planner, struct order *order)
+static void detach_order(struct planner *planner, struct order *order)
 {
-    assert(order->tree->ordered_cost >= order->cost);
+    struct tree *tree = order->tree;
 
-    order->tree->ordered_cost -= order->cost;
+    assert(tree->ordered_cost >= order->cost);
+
+    tree->ordered_cost -= order->cost;
+    replica_list_remove(&tree->orders, &order->link);
     replica_table_remove(&planner->orders, &order->slot);
-    free(order);
+    order->tree = NULL;
+}
+
+/* A cancellation steps the swarm, and this may be called within a step. So it is left to the next timer. */
+static void withdraw_orders(struct planner *planner, struct tree *tree)
+{
+    REPLICA_LIST_EACH (struct order, order, &tree->orders, link) {
+        detach_order(planner, order);
+        replica_list_append(&planner->withdrawn, &order->link);
+    }
+    assert(tree->ordered_cost == 0);
+}
+
+/* On a slow link, the orders of a reader that has gone would delay the misses of other programs. */
+static void withdraw_unread(struct planner *planner, struct gossip_update *update)
+{
+    REPLICA_LIST_EACH (struct tree, tree, &planner->trees, scope.link) {
+        if (tree->orders.n == 0)
+            continue;
+
+        if (is_being_read(planner, tree)) {
+            gossip_update_wake(update, tree->scope.used_ms + SWARM_READER_MS);
+        } else {
+            withdraw_orders(planner, tree);
+            tree->rests_until_ms = 0; /* The pass has not fetched everything after all. */
+        }
+    }
+}
+
+/* The newest orders go first, or each cancellation would let a later order start its transfer. */
+static int cancel_withdrawn(struct planner *planner, struct gossip_update *update)
+{
+    const struct gossip_swarm_directory *directory = &planner->swarm->directory;
+
+    for (size_t n = 0; n < PAGE_FILES && planner->withdrawn.n > 0; n++) {
+        struct order *order = REPLICA_ITEM(replica_list_last(&planner->withdrawn), struct order, link);
+        const uint64_t token = order->token;
+
+        replica_list_remove(&planner->withdrawn, &order->link);
+        free(order);
+        const int rv = directory->cancel(directory->context, token);
+        if (rv != 0)
+            return rv;
+    }
+
+    if (planner->withdrawn.n > 0)
+        update->again = true;
+    return 0;
 }
 
 static int advance_tree(struct planner *planner, struct tree *tree, struct gossip_update *update)
@@ -246,6 +303,11 @@ static int advance_tree(struct planner *planner, struct tree *tree, struct gossi
 
 int planner_tree_advance(struct planner *planner, struct gossip_update *update)
 {
+    withdraw_unread(planner, update);
+    const int cancelled = cancel_withdrawn(planner, update);
+    if (cancelled != 0 || planner->withdrawn.n > 0)
+        return cancelled;
+
     REPLICA_LIST_EACH (struct tree, tree, &planner->trees, scope.link) {
         tree->is_due = tree->is_due && may_pass(planner, tree);
         if (!tree->is_due)
@@ -270,7 +332,7 @@ static void adapt_window(struct tree *tree, uint64_t cost, uint64_t took_ms)
     if (took_ms > tree->fastest_ms + QUEUEING_MS && !replica_contents_origin_is(&tree->missed))
         tree->window = replica_max(tree->window - replica_min(cost, tree->window) / 2, WINDOW_MIN);
     else if (tree->ordered_cost > tree->window / 2)
-        tree->window += replica_min(cost, tree->window);
+        tree->window = replica_min(tree->window + replica_min(cost, tree->window), WINDOW_MAX);
 }
 
 static void settle_order(void *context, struct gossip_answer answer, struct gossip_update *update)
@@ -279,7 +341,7 @@ static void settle_order(void *context, struct gossip_answer answer, struct goss
     struct replica_slot *slot = replica_table_match(&planner->orders, NULL, gossip_mix(answer.token));
     struct order *order = REPLICA_ITEM(slot, struct order, slot);
 
-    /* The orders of a tree that was closed run out by themselves. */
+    /* A withdrawn order may be answered before it is cancelled. */
     if (order == NULL || !answer.final)
         return;
 
@@ -292,7 +354,8 @@ static void settle_order(void *context, struct gossip_answer answer, struct goss
         tree->failed_cost = 0;
         adapt_window(tree, order->cost, planner->swarm->now_ms - order->began_ms);
     }
-    free_order(planner, order);
+    detach_order(planner, order);
+    free(order);
 
     /* Orders that are made together share their messages, so a quarter of the window has to be free. */
     if (tree->ordered_cost <= tree->window / 4 * 3 && may_pass(planner, tree))
@@ -309,10 +372,7 @@ void planner_tree_take_answers(struct planner *planner, struct gossip_update *up
 
 static void close_tree(struct planner *planner, struct tree *tree)
 {
-    REPLICA_TABLE_EACH (struct order, order, &planner->orders, slot)
-        if (order->tree == tree)
-            free_order(planner, order);
-
+    withdraw_orders(planner, tree);
     replica_list_remove(&planner->trees, &tree->scope.link);
     replica_buffer_close(&tree->scope.directory.path);
     replica_buffer_close(&tree->measured_to);
@@ -364,6 +424,8 @@ void planner_tree_close(struct planner *planner)
 {
     REPLICA_LIST_EACH (struct tree, tree, &planner->trees, scope.link)
         close_tree(planner, tree);
+    REPLICA_LIST_EACH (struct order, order, &planner->withdrawn, link)
+        free(order);
     replica_table_close(&planner->orders);
     for (size_t i = 0; i < PLANNER_MISSES_MAX; i++)
         replica_buffer_close(&planner->misses[i].path);
@@ -371,16 +433,20 @@ void planner_tree_close(struct planner *planner)
 
 void planner_tree_check_invariants(const struct planner *planner)
 {
+    size_t orders = 0;
+
     REPLICA_LIST_EACH (const struct tree, tree, &planner->trees, scope.link) {
         uint64_t cost = 0;
-        REPLICA_TABLE_EACH (const struct order, order, &planner->orders, slot)
-            if (order->tree == tree)
-                cost += order->cost;
+        REPLICA_LIST_EACH (const struct order, order, &tree->orders, link)
+            cost += order->cost;
+        orders += tree->orders.n;
 
         assert(cost == tree->ordered_cost);
+        assert(cost < WINDOW_MAX + GOSSIP_SWARM_SMALL_MAX); /* The last file may exceed the window. */
         assert(tree->window >= WINDOW_MIN);
         assert(tree->scope.sample.jumps_back <= tree->scope.sample.jumps);
     }
+    assert(orders == planner->orders.n);
 }
 
 /* Misses */
@@ -472,6 +538,23 @@ static bool count_file_jump(const struct planner *planner, struct tree *tree,
     return false;
 }
 
+/* A tree walks what its reader's view shows now, so it continues after a reload, or in another view. */
+static void follow_view(const struct planner *planner, struct tree *tree,
+                        const struct gossip_planner_place *place)
+{
+    /* A finished pass says nothing about the files of another snapshot. One that is under way keeps its
+     * measurement as an estimate, or frequent commits would never let it order anything. */
+    if (place->snapshot != tree->scope.directory.snapshot && planner->swarm->now_ms < tree->rests_until_ms) {
+        tree->rests_until_ms = 0;
+        tree->is_measured = false;
+        tree->files = tree->bytes = 0;
+        replica_buffer_clear(&tree->measured_to);
+    }
+
+    tree->scope.directory.view = place->view;
+    tree->scope.directory.snapshot = place->snapshot;
+}
+
 void planner_tree_note_miss(struct planner *planner, const struct gossip_swarm_event *miss)
 {
     struct gossip_swarm *swarm = planner->swarm;
@@ -483,10 +566,15 @@ void planner_tree_note_miss(struct planner *planner, const struct gossip_swarm_e
     if (!remember_miss(planner, miss) || !find_root(planner, miss, &root))
         return;
     struct tree *tree = find_tree(planner, miss, root);
-    if (tree == NULL && (tree = open_tree(planner, miss, root)) == NULL)
+    if (tree == NULL)
+        tree = open_tree(planner, miss, root);
+    if (planner->withdrawn.n > 0) /* Other trees have made way. */
+        swarm->update->again = true;
+    if (tree == NULL)
         return;
 
-    planner_scope_use(planner, &planner->trees, &tree->scope, miss);
+    planner_scope_use(planner, &planner->trees, &tree->scope);
+    follow_view(planner, tree, miss->place);
     tree->missed = miss->content;
     if (!may_pass(planner, tree))
         return;

@@ -1,8 +1,8 @@
 /* The *window* of a program that reads a file in order: the following chunks, which grow with what it has read.
  *
  * A reader is *sparse* if it has skipped most of what lies before it, or began with the end of the file, where
- * columnar formats and archives have their index. Its window is only a part of the range that it has just
- * read. */
+ * columnar formats and archives have their index. The latter does not apply to a model's weights (planner.c). A
+ * sparse reader's window is only a part of the range that it has just read. */
 #include "transfer/planner.h"
 
 #include "replica/number.h"

@@ -58,6 +58,7 @@ struct fanout_options {
     uint32_t tensor; /* Chunks of a tensor. */
     bool same_order; /* All nodes read the tensors in the same order. */
     bool headers;    /* Readers begin with the first chunk of each file. */
+    bool seeks_end;  /* Before that, they read the last chunk of the first file, as llama.cpp does. */
     uint64_t read_rate;    /* Bytes per second at which a reader consumes data; 0: the rate of its link. */
     bool mounted;          /* Readers pay the costs of a mount. */
     uint32_t read_threads; /* They share these costs. */

@@ -9,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NAME_SIZE 24 /* for any number */
+#define NAME_SIZE 32 /* for any number */
 
 /* The swarm's directory: there is one volume, the seed is its voter, and every node may read it. */
 
@@ -51,10 +51,10 @@ static uint64_t zone(void *context, const struct replica_id *store)
     return fan->nodes[number_of(store)].zone;
 }
 
-/* All files are shards in the root directory. Their names have one length, and so are in order. */
+/* All files are a model's shards in the root directory. Their names have one length, and so are in order. */
 static struct replica_path name_file(size_t file, char text[NAME_SIZE])
 {
-    return (struct replica_path){text, (size_t)snprintf(text, NAME_SIZE, "%05zu", file)};
+    return (struct replica_path){text, (size_t)snprintf(text, NAME_SIZE, "%05zu.gguf", file)};
 }
 
 static int walk_shards(void *context, const struct gossip_planner_walk *walk, size_t *reads)

@@ -35,9 +35,13 @@ void reader_init(struct fan *fan, uint32_t node)
     struct reader *reader = &fan->nodes[node].reader;
     uint32_t length = fan->options->mapped ? fan->options->tensor : store->chunks;
     const uint32_t headers = fan->options->headers ? store->files_n : 0;
+    const uint32_t preamble = headers + fan->options->seeks_end;
     reader->files = fanout_run_calloc(store->files_n, sizeof *reader->files);
     reader->extents =
-        fanout_run_calloc(store->chunks / length + store->files_n + headers, sizeof *reader->extents);
+        fanout_run_calloc(store->chunks / length + store->files_n + preamble, sizeof *reader->extents);
+    if (fan->options->seeks_end)
+        reader->extents[reader->extents_n++] =
+            (struct extent){.first = store->files[0].chunks - 1, .end = store->files[0].chunks};
     for (uint32_t file = 0; file < headers; file++)
         reader->extents[reader->extents_n++] = (struct extent){.file = (uint16_t)file, .end = 1};
     for (uint32_t file = 0; file < store->files_n; file++)
@@ -47,7 +51,7 @@ void reader_init(struct fan *fan, uint32_t node)
                                 .first = first,
                                 .end = (uint32_t)smaller(first + length, store->files[file].chunks)};
     if (fan->options->mapped)
-        shuffle_extents(fan, reader->extents + headers, reader->extents_n - headers);
+        shuffle_extents(fan, reader->extents + preamble, reader->extents_n - preamble);
     if (fan->result->nodes[node].left) {
         reader->extents_n = 1;
         reader->extents[0].end = reader->extents[0].first + 1;

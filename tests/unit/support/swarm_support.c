@@ -159,10 +159,11 @@ static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct go
 
 static int walk_files(void *context, const struct gossip_planner_walk *walk, size_t *reads)
 {
-    const struct swarm_net *net = ((const struct context *)context)->net;
+    struct swarm_net *net = ((const struct context *)context)->net;
     int rv = 0;
     (void)reads;
 
+    net->walks++;
     for (const struct swarm_net_file *file = net->files; file < net->files + net->files_n && rv == 0;
          file++) {
         const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,

@@ -68,6 +68,7 @@ struct swarm_net {
     size_t voters_n;
     const struct swarm_net_file *files; /* of the root directory, in the order of their names; borrowed */
     size_t files_n;
+    size_t walks; /* over them, by any node */
     struct replica_content_id purged;
     unsigned loss_percent; /* of messages and of bytes */
     struct gossip_random random;

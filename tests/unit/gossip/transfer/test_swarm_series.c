@@ -20,6 +20,7 @@ enum { SEED, READER };
 static struct swarm_net *net;
 static const char *const NAMES[FILES] = {"shard-0", "shard-1", "shard-2", "shard-3", "shard-4", "vision"};
 static struct swarm_net_file files[FILES];
+static uint64_t snapshot; /* of the reader's view */
 
 static int begin(void **state)
 {
@@ -29,6 +30,7 @@ static int begin(void **state)
         files[i] = (struct swarm_net_file){NAMES[i], swarm_net_put(net, SEED, i + 1, CHUNKS * MIB)};
     net->files = files;
     net->files_n = FILES;
+    snapshot = 1;
     return 0;
 }
 
@@ -45,19 +47,25 @@ static void note_read(size_t file, uint32_t chunk, size_t bytes)
     planner_series_note_read(net->nodes[READER].swarm->planner, &read, net->now_ms);
 }
 
-static void read_bytes(size_t file, uint32_t first, size_t bytes)
+static void miss(struct swarm_net_file file, uint32_t first, size_t bytes)
 {
     static uint64_t token;
-    const struct gossip_planner_place place = {.view = {{1}}, .path = {NAMES[file], strlen(NAMES[file])}};
+    const struct gossip_planner_place place = {
+        .view = {{1}}, .snapshot = snapshot, .path = {file.name, strlen(file.name)}};
     swarm_net_step(net, READER,
                    &(struct gossip_swarm_event){.kind = GOSSIP_SWARM_EVENT_WANT_RANGE,
                                                 .volume = net->volume,
-                                                .content = files[file].content,
+                                                .content = file.content,
                                                 .first = first,
                                                 .count = (uint32_t)((bytes + MIB - 1) / MIB),
                                                 .place = &place,
                                                 .token = ++token});
     assert_true(swarm_net_run_until_answer(net, READER, token, MINUTE));
+}
+
+static void read_bytes(size_t file, uint32_t first, size_t bytes)
+{
+    miss(files[file], first, bytes);
     note_read(file, first, bytes);
 }
 
@@ -162,6 +170,95 @@ static void prefetching_ends_soon_after_its_reader(void **state)
     assert_int_equal(swarm_net_chunks(net, READER, &files[4].content), 0);
 }
 
+/* The snapshot lacks a file that was renamed in the view, or has been replaced since its open. */
+static void a_file_that_the_listing_lacks_is_looked_for_once(void **state)
+{
+    const struct swarm_net_file renamed = {"renamed", swarm_net_put(net, SEED, 100 /* seed */, CHUNKS * MIB)};
+    (void)state;
+
+    miss(renamed, 1, MIB);
+    const size_t walks = net->walks;
+    for (uint32_t chunk = 3; chunk < CHUNKS; chunk += 2) {
+        swarm_net_run(net, 1000);
+        miss(renamed, chunk, MIB);
+    }
+    assert_int_equal(net->walks, walks);
+
+    snapshot++;
+    miss(renamed, 0, MIB);
+    assert_true(net->walks > walks);
+}
+
+static void a_file_that_the_listing_lacks_delays_no_other_listing(void **state)
+{
+    (void)state;
+
+    miss((struct swarm_net_file){"renamed", swarm_net_put(net, SEED, 100 /* seed */, CHUNKS * MIB)}, 1, MIB);
+    read_bytes(0, 0, 100);
+    read_bytes(1, 0, 100);
+    expect_cached("111111");
+}
+
+/* Returns the content that the file had before. */
+static struct replica_content_id replace_and_reload(size_t file)
+{
+    const struct replica_content_id old = files[file].content;
+
+    files[file].content = swarm_net_put(net, SEED, 100 + file, CHUNKS * MIB);
+    snapshot++;
+    return old;
+}
+
+static void a_reload_keeps_the_pattern_and_brings_the_new_files(void **state)
+{
+    (void)state;
+
+    read_bytes(0, 0, 100);
+    const struct replica_content_id old = replace_and_reload(3);
+    read_bytes(1, 0, 100);
+    expect_cached("111111");
+    assert_int_equal(swarm_net_chunks(net, READER, &old), 0);
+}
+
+static void a_reload_ends_the_prefetch_of_a_replaced_shard_only(void **state)
+{
+    (void)state;
+
+    net->nodes[SEED].rate = 20 * MIB / 1000;
+    scatter(2 * MIB);
+    const struct replica_content_id old = replace_and_reload(4);
+    read_bytes(2, 8, MIB);
+    assert_false(gossip_swarm_is_fetching(net->nodes[READER].swarm, &old));
+    expect_cached("WWWWW-");
+    assert_true(swarm_net_chunks(net, READER, &old) < CHUNKS);
+}
+
+static void files_that_were_opened_before_a_reload_keep_their_listing(void **state)
+{
+    struct swarm_net_file opened[FILES];
+    (void)state;
+
+    memcpy(opened, files, sizeof files);
+    read_bytes(0, 0, 100);
+    for (size_t i = 0; i < FILES; i++)
+        replace_and_reload(i);
+    miss(opened[1], 0, 100);
+    expect_cached("------");
+    assert_int_equal(swarm_net_chunks(net, READER, &opened[FILES - 1].content), 1);
+}
+
+static void models_are_known_by_their_names(void **state)
+{
+    static const char *const MODELS[] = {"a/b.gguf", ".pt", "x.safetensors", "a/pytorch_model-1-of-2.bin"};
+    static const char *const OTHERS[] = {"", "pt", "a.gguf/b", "train.bin", "pytorch_model.bin.index.json"};
+    (void)state;
+
+    for (size_t i = 0; i < sizeof MODELS / sizeof MODELS[0]; i++)
+        assert_true(gossip_planner_is_model((struct replica_path){MODELS[i], strlen(MODELS[i])}));
+    for (size_t i = 0; i < sizeof OTHERS / sizeof OTHERS[0]; i++)
+        assert_false(gossip_planner_is_model((struct replica_path){OTHERS[i], strlen(OTHERS[i])}));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -174,6 +271,13 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_model_that_does_not_fit_is_not_prefetched, begin, end),
         cmocka_unit_test_setup_teardown(a_file_that_was_purged_since_the_listing_is_left_out, begin, end),
         cmocka_unit_test_setup_teardown(prefetching_ends_soon_after_its_reader, begin, end),
+        cmocka_unit_test_setup_teardown(a_file_that_the_listing_lacks_is_looked_for_once, begin, end),
+        cmocka_unit_test_setup_teardown(a_file_that_the_listing_lacks_delays_no_other_listing, begin, end),
+        cmocka_unit_test_setup_teardown(a_reload_keeps_the_pattern_and_brings_the_new_files, begin, end),
+        cmocka_unit_test_setup_teardown(a_reload_ends_the_prefetch_of_a_replaced_shard_only, begin, end),
+        cmocka_unit_test_setup_teardown(files_that_were_opened_before_a_reload_keep_their_listing, begin,
+                                        end),
+        cmocka_unit_test(models_are_known_by_their_names),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -6,15 +6,12 @@
 #include "fs/mount/calls/shards.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/session.h"
+#include "gossip/planner.h"
 
-#include <fnmatch.h>
 #include <stdlib.h>
 
-/* Direct I/O makes reads of 8 KiB three times as costly, and an open does not tell how the program will read. The loaders of
- * these formats read whole tensors, or map the file. */
-static const char *const MODEL_FILES[] = {
-    "*.safetensors", "*.gguf", "*.pt", "*.pth", "*.ckpt", "*.distcp", "*pytorch_model*.bin"};
-
+/* Direct I/O makes reads of 8 KiB three times as costly, and an open does not tell how the program will read. So
+ * the file's name has to. */
 bool mount_weights_is_model(struct node_mount *mount, struct mount_inode *inode)
 {
     char text[REPLICA_PATH_MAX + 1];
@@ -22,11 +19,7 @@ bool mount_weights_is_model(struct node_mount *mount, struct mount_inode *inode)
 
     if (mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
         return false;
-
-    for (size_t i = 0; i < sizeof MODEL_FILES / sizeof MODEL_FILES[0]; i++)
-        if (fnmatch(MODEL_FILES[i], path.text, 0) == 0)
-            return true;
-    return false;
+    return gossip_planner_is_model(path);
 }
 
 /* Each mmap of a direct descriptor drops the inode's pages (fuse_file_mmap in fs/fuse/file.c), so only a sole open gets one.

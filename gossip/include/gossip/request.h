@@ -121,7 +121,7 @@ struct gossip_peer_request {
     bool
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
     bool is_distant; /* FETCH: as of struct gossip_planner_place */
-    bool is_warm; /* FETCH: the data is kept as if it had been reused */
+    bool is_warm;    /* FETCH: the data is kept as if it had been reused */
     uint64_t bytes;
     uint64_t stream;
     bool

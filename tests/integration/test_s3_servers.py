@@ -183,6 +183,14 @@ class AnyServer:
 class Minio(AnyServer, unittest.TestCase):
     SERVER = buckets.Minio
 
+    def test_check_names_mistakes_in_the_endpoint(self):
+        for endpoint, advice in ((self.server.url + "/bucket", "must not include the bucket"),
+                                 (self.server.url.replace("http:", "https:"), "needs an http:// URL")):
+            with self.subTest(endpoint):
+                code, _, errors = self.check(self.server.environment(AWS_ENDPOINT_URL=endpoint, AWS_MAX_ATTEMPTS="1"))
+                self.assertNotEqual(code, 0)
+                self.assertIn(advice, errors)
+
     def test_check_names_each_missing_permission(self):
         for missing, expected in ((None, "ok ok ok ok ok ok"), ("s3:ListBucket", "no_permission ok ok ok ok ok"),
                                   ("s3:PutObject", "ok no_permission skipped no_permission skipped skipped"),

@@ -356,7 +356,9 @@ static void explain_result(const struct http_transfer *transfer)
              transfer->result == CURLE_SSL_CACERT_BADFILE)
         fail_attempt(request, HTTP_TLS, "cannot verify the TLS certificate of %s: %s", host, detail);
     else if (transfer->result == CURLE_SSL_CONNECT_ERROR)
-        fail_attempt(request, HTTP_NETWORK, "the TLS handshake with %s failed: %s", host, detail);
+        fail_attempt(request, HTTP_NETWORK,
+                     "the TLS handshake with %s failed: %s; a server without TLS needs an http:// URL", host,
+                     detail);
     else if (transfer->result == CURLE_OUT_OF_MEMORY)
         fail_locally(request, "send a request", ENOMEM);
     else if (proxy_status >= 300)

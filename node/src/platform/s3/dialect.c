@@ -132,7 +132,8 @@ const struct s3_dialect S3_DIALECT = {
                     [S3_UPLOAD_ABORT] = "s3:AbortMultipartUpload"},
     .advice = {.anonymous = S3_CHAIN_ADVICE,
                .rejected = "check the access key, the secret and the endpoint",
-               .no_bucket = "the bucket does not exist; create it, or check its name and the endpoint",
+               .no_bucket = "the bucket does not exist; create it, or check its name and the endpoint, "
+                            "which must not include the bucket",
                .not_the_service =
                    "the response is not valid S3; check that the endpoint is the server's S3 port",
                .certificates = "for a private CA, set AWS_CA_BUNDLE to its PEM file",

@@ -567,6 +567,30 @@ static void an_unreachable_bucket_delays_only_one_read(void **state)
     assert_int_equal(world_now(f->world), began_ms);
 }
 
+static int hold_heads(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    (void)node;
+    return order->operation == GOSSIP_BUCKET_GET && order->offset == 0 ? WORLD_BUCKET_HOLD_RESULT
+                                                                       : WORLD_BUCKET_PASS;
+}
+
+static void a_stalled_head_delays_only_one_read(void **state)
+{
+    struct fixture *f = *state;
+
+    assert_true(read_at(f, READER, ELSEWHERE, PAGE));
+    world_bucket_set_filter(f->world, hold_heads, NULL);
+    assert_false(read_at(f, READER, SOMEWHERE, PAGE));
+
+    world_bucket_set_filter(f->world, NULL, NULL);
+    assert_true(read_at(f, READER, SOMEWHERE - MIB, PAGE));
+
+    world_bucket_release(f->world);
+    world_run_for(f->world, 1000 /* ms */);
+    assert_true(read_at(f, READER, SOMEWHERE + MIB, PAGE));
+}
+
 static void reads_end_with_the_right_bytes_or_none_under_faults(void **state)
 {
     struct fixture *f = *state;
@@ -621,6 +645,7 @@ int main(void)
         TEST(forged_chunk_ids_are_refused, with_file),
         TEST(wrong_ids_are_not_kept, with_file),
         TEST(an_unreachable_bucket_delays_only_one_read, with_file),
+        TEST(a_stalled_head_delays_only_one_read, with_file),
         TEST(reads_end_with_the_right_bytes_or_none_under_faults, with_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -391,6 +391,18 @@ static void a_sequential_reader_turns_to_chunks(void **state)
     assert_false(read_at(f, READER, 4 * MIB, PAGE));
 }
 
+static void a_backward_reader_stays_with_chunks(void **state)
+{
+    struct fixture *f = *state;
+
+    fetch_chunk(f, READER, 4 * MIB);
+    assert_true(read_at(f, READER, 4 * MIB - 2 * PAGE, PAGE));
+
+    fetch_chunk(f, READER, 7 * MIB);
+    assert_false(read_at(f, READER, 7 * MIB - PAGE, PAGE));
+    assert_int_equal(f->verdict, GOSSIP_LEAVES_CHUNKS);
+}
+
 static void a_shuffled_epoch_turns_to_chunks_only_if_it_fits(void **state)
 {
     struct fixture *f = *state;
@@ -536,6 +548,7 @@ int main(void)
         TEST(reads_end_with_the_right_bytes_or_none_under_faults, with_file),
         TEST(reads_end_with_the_right_bytes_or_none_under_faults, with_object),
         TEST(a_sequential_reader_turns_to_chunks, with_object),
+        TEST(a_backward_reader_stays_with_chunks, with_object),
         TEST(a_shuffled_epoch_turns_to_chunks_only_if_it_fits, with_object),
         TEST(old_leaves_do_not_make_random_reads_seem_dense, with_object),
         TEST(a_shuffled_epoch_orders_no_more_than_its_credit, with_object),

@@ -31,6 +31,9 @@
 #define LEAVES_UPLOADS_MAX 256   /* Further requests are refused. */
 #define LEAVES_PAUSES_MAX  32    /* A new pause replaces the oldest. */
 
+#define LEAVES_WAIT_MS                                                                                       \
+    3000 /* of a read. It outlasts one silent peer. The swarm copes better with slow sources. */
+
 /* A content in one volume, which this node or its peers read. */
 struct leaves_file {
     struct replica_slot slot;

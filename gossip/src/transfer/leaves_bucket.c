@@ -1,12 +1,13 @@
 /* A job is one read. It ends when its own download and those of its lists have ended.
  *
- * Invariant: a list in the table is being downloaded or has arrived. A list that has failed or is wrong is
- * withdrawn, so the next read downloads it again. A list is freed only while no job uses it. */
+ * Invariant: a list in the table is being downloaded or has arrived. A list that has failed, is wrong or
+ * is overdue is withdrawn, so the next read downloads it again. A list is freed only while no job uses it. */
 #include "transfer/leaves_bucket.h"
 
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "replica/object_head.h"
+#include "transfer/leaves.h"
 #include "transfer/leaves_wire.h"
 #include "transfer/swarm_import_job.h"
 
@@ -39,6 +40,7 @@ struct list {
     uint64_t used_ms;
 
     struct bucket_download download;
+    uint64_t began_ms;
     int code;       /* AGAIN: it is being downloaded. */
     bool is_proven; /* ROOT and PAGE: the ids lead to the content id. */
     union {
@@ -311,9 +313,17 @@ static bool use_known_list(struct job *job, const struct list_key *key)
 {
     struct list *list = find_list(job->bucket, key);
 
-    if (list != NULL)
-        attach_list(job, list);
-    return list != NULL;
+    if (list == NULL)
+        return false;
+
+    /* The read that began this download has given up. If its connection is stalled, so would every read. */
+    if (list->code == REPLICA_E_AGAIN && job->bucket->swarm->now_ms >= list->began_ms + LEAVES_WAIT_MS) {
+        withdraw_list(list);
+        return false;
+    }
+
+    attach_list(job, list);
+    return true;
 }
 
 static int download_list(struct job *job, const struct list_key *key, const struct replica_id *object,
@@ -334,6 +344,7 @@ static int download_list(struct job *job, const struct list_key *key, const stru
                                        .size = size,
                                        .done = on_list,
                                        .context = list},
+                          .began_ms = swarm->now_ms,
                           .code = REPLICA_E_AGAIN};
     int rv = replica_table_add(&bucket->lists, &list->slot, hash_key(key));
     list->is_in_table = rv == 0;

@@ -6,8 +6,6 @@
 
 #include <assert.h>
 
-#define READ_MS 3000 /* It outlasts one silent peer. The swarm copes better with slow sources. */
-
 static uint32_t leaf_at(uint64_t offset)
 {
     return (uint32_t)(offset / REPLICA_LEAF_SIZE);
@@ -103,7 +101,7 @@ enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves
     if (queue_parts(leaves, file, read->offset, read->n, FOR_READ) && read->may_prefetch)
         prefetch_stride(leaves, file, read, stride);
 
-    read->due_ms = now_ms + READ_MS;
+    read->due_ms = now_ms + LEAVES_WAIT_MS;
     replica_list_append(&leaves->reads, &read->link);
     leaves->has_news = true;
     leaves_wake(leaves);

@@ -206,7 +206,11 @@ static enum gossip_leaves_verdict judge_miss(const struct gossip_leaves *leaves,
     const bool may_be_sequential = continues || follows_chunk;
     if ((pattern->is_mapped || !may_be_sequential) && declines_window(pattern, read))
         return GOSSIP_LEAVES_DECLINED;
-    if (is_long || follows_chunk)
+
+    /* A read next to a stored chunk probably continues a scan, which may also run backwards. */
+    const uint64_t end = read->offset + read->n;
+    const bool precedes_chunk = end < read->content.length && leaves_is_stored(leaves, file, end);
+    if (is_long || follows_chunk || precedes_chunk)
         return GOSSIP_LEAVES_CHUNKS;
 
     const bool follows_dense =

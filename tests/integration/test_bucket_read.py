@@ -170,6 +170,8 @@ class Reads(unittest.TestCase):
             warming = pool.submit(reader.cli, "volume", "warm", self.volume, "--wait")
             try:
                 remora.wait_for("the bucket among the sources", lambda: f"{buckets.ROOT}/{self.volume}" in sources())
+                remora.wait_for("the bucket as the source of the remaining chunks",
+                                lambda: b"the bucket or origin has the chunks" in self.cluster[1].cli("cluster", "transfers").stdout)
             finally:
                 self.proxy.released.set()
             warming.result()

@@ -1,5 +1,6 @@
 /* cluster.transfers: who feeds whom, and why somebody stands still. */
 #include "gossip/bucket.h"
+#include "gossip/origin.h"
 #include "services/api/methods.h"
 #include "services/overview/overview.h"
 
@@ -69,6 +70,16 @@ static void pack_feeds(struct api_pack *out, const struct gossip_member *member,
     api_pack_end(out);
 }
 
+/* An origin has all data of its volume. A volume's own bucket may lack recent files, so it counts only once it
+ * has sent something. */
+static bool is_in_bucket(const struct gossip_volume *volume, const struct gossip_swarm_transfer *transfer)
+{
+    for (size_t i = 0; i < transfer->from_n; i++)
+        if (replica_id_equal(&transfer->from[i].store, &GOSSIP_BUCKET_SOURCE))
+            return true;
+    return gossip_origin_is(volume);
+}
+
 static void pack_transfer(struct api_pack *out, const struct gossip_member *member,
                           const struct replica_id *to, const struct gossip_volume *volume,
                           const struct node_sheet_transfer *transfer)
@@ -86,6 +97,7 @@ static void pack_transfer(struct api_pack *out, const struct gossip_member *memb
     api_pack_cstr(out, "stall", gossip_swarm_report_cause(swarm->stall));
     api_pack_uint(out, "duplicate_bytes", swarm->duplicate_bytes);
     api_pack_uint(out, "saved_bytes", swarm->saved_bytes);
+    api_pack_bool(out, "in_bucket", is_in_bucket(volume, swarm));
     pack_feeds(out, member, volume, swarm);
     api_pack_end(out);
 }

@@ -157,7 +157,12 @@ function showRemedies(list, transfers) {
 function updateGroup(section, group) {
   const [heading, about, far] = section.children;
   const body = /** @type {Element} */ (section.querySelector("tbody"));
-  const missing = group.copies === undefined ? "" : group.copies === 0 ? ". Some chunks are on none of the nodes that responded" : `. Every chunk is on at least ${plural(group.copies, "node")}`;
+  const inBucket = group.to.some((/** @type {any} */ transfer) => transfer.in_bucket);
+  const uncached = inBucket ? ". The bucket or origin has the chunks that are not cached yet"
+                            : ". Some chunks are on none of the nodes that responded";
+  const missing = group.copies === undefined ? ""
+                  : group.copies === 0       ? uncached
+                                             : `. Every chunk is on at least ${plural(group.copies, "node")}`;
   say(heading, title(group));
   say(about, `${bytes(group.size)} of ${group.volume === "" ? "a volume" : group.volume}, in transit to ${plural(group.to.length, "node")}${missing}`);
   /** @type {HTMLElement} */ (far).hidden = group.to.length <= FEW;

@@ -27,6 +27,7 @@ static int read_transfer(const struct cli_value *map, struct model_transfer *tra
     transfer->present = cli_value_number(map, "present");
     transfer->rate = cli_value_number(map, "rate");
     transfer->duplicate_bytes = cli_value_number(map, "duplicate_bytes");
+    transfer->is_in_bucket = cli_value_bool(map, "in_bucket");
     transfer->saved_bytes = cli_value_number(map, "saved_bytes");
     CLI_EACH (item, map, "from") {
         if (transfer->from_n == MODEL_FEEDS)

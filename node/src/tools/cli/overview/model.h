@@ -21,6 +21,7 @@ struct model_transfer {
     size_t from_n;
     uint64_t copies; /* the fewest of any part of it, among nodes that answered … */
     bool copies_known;
+    bool is_in_bucket; /* A bucket or an origin supplies the chunks that no node has. */
 };
 
 struct model_node {

@@ -22,7 +22,16 @@ static int compare(const void *a, const void *b)
     return rv != 0 ? rv : strcmp(x->to, y->to);
 }
 
-static void print_content(const struct model_transfer *transfer)
+/* One node's download from the bucket also supplies the nodes that read from that node. */
+static bool is_in_bucket(const struct model *model, const char *content)
+{
+    for (size_t i = 0; i < model->transfers_n; i++)
+        if (model->transfers[i].is_in_bucket && strcmp(model->transfers[i].content, content) == 0)
+            return true;
+    return false;
+}
+
+static void print_content(const struct model *model, const struct model_transfer *transfer)
 {
     char shown[REPLICA_PATH_MAX + 1];
     snprintf(shown, sizeof shown, "%s", transfer->path);
@@ -30,7 +39,11 @@ static void print_content(const struct model_transfer *transfer)
     printf("%s /%s  %s", transfer->volume, shown, CLI_SIZE(transfer->size));
     if (transfer->path[0] == '\0')
         printf("  content %.16s", transfer->content);
-    if (transfer->copies_known && transfer->copies == 0)
+
+    const bool is_incomplete = transfer->copies_known && transfer->copies == 0;
+    if (is_incomplete && is_in_bucket(model, transfer->content))
+        printf("  the bucket or origin has the chunks that are not cached yet");
+    else if (is_incomplete)
         printf("  some chunks are on no node that has answered");
     else if (transfer->copies_known)
         printf("  at least %llu %s of each chunk", (unsigned long long)transfer->copies,
@@ -63,7 +76,7 @@ static void print_transfers(struct model *model)
     qsort(model->transfers, model->transfers_n, sizeof *model->transfers, compare);
     for (size_t i = 0; i < model->transfers_n; i++) {
         if (i == 0 || strcmp(model->transfers[i].content, model->transfers[i - 1].content) != 0)
-            print_content(&model->transfers[i]);
+            print_content(model, &model->transfers[i]);
         print_transfer(&model->transfers[i]);
     }
     for (size_t i = 0; i < model->nodes_n; i++)

@@ -4,11 +4,47 @@
 #include "daemon/shell/node.h"
 #include "gossip/origin.h"
 #include "gossip/origin_pause.h"
+#include "replica/plural.h"
 
 #include <assert.h>
 
 /* Mounts repeat their reads, so an older failure holds up none of them. */
 #define RECENT_MS 60000
+
+/* A cache is meant to work without credentials. */
+static bool is_relayed(struct api_call *call, const struct gossip_volume *volume)
+{
+    const struct node_bucket_counters *counters = node_orders_counters(api_node(call->api), &volume->id);
+    const bool is_denied =
+        counters->last_cause == S3_E_NO_PERMISSION || counters->last_cause == S3_E_NO_CREDENTIALS;
+
+    return counters->is_failing && is_denied && !node_votes(api_node(call->api));
+}
+
+void api_doctor_origin_note_relays(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct gossip_volume *example = NULL;
+    size_t n = 0;
+
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (gossip_origin_is(volume) && !volume->deleted && is_relayed(call, volume)) {
+            example = volume;
+            n++;
+        }
+    }
+    if (example == NULL)
+        return;
+
+    doctor_say(
+        report, "origins", DOCTOR_WELL,
+        "this is supported, but adds latency, and the voters' links and disks carry the data; to read "
+        "directly, give this node credentials for the origin",
+        "this node reads %zu %s through the voters, because it has no access to the origin. Volume %s: %s", n,
+        replica_plural(n, "volume", "volumes"), example->name,
+        node_orders_counters(api_node(call->api), &example->id)->last_error);
+}
 
 void api_doctor_origin_examine(struct api_call *call, const struct gossip_volume *volume,
                                struct doctor_report *report)
@@ -26,10 +62,7 @@ void api_doctor_origin_examine(struct api_call *call, const struct gossip_volume
         return;
     }
 
-    /* A cache is meant to work without credentials. */
-    const bool is_denied =
-        counters->last_cause == S3_E_NO_PERMISSION || counters->last_cause == S3_E_NO_CREDENTIALS;
-    if (is_denied && !node_votes(api_node(call->api)))
+    if (is_relayed(call, volume))
         return;
 
     if (counters->is_failing && node_wall_ms() < counters->last_error_ms + RECENT_MS)

@@ -7,5 +7,7 @@
 
 void api_doctor_origin_examine(struct api_call *call, const struct gossip_volume *volume,
                                struct doctor_report *report);
+/* Adds one finding if this cache reads any origin through the voters, for lack of credentials. */
+void api_doctor_origin_note_relays(struct api_call *call, struct doctor_report *report);
 
 #endif

@@ -8,6 +8,7 @@ import time
 import unittest
 from collections.abc import Callable
 
+import http_servers
 import metrics
 import remora
 from disks import REFUSED
@@ -23,6 +24,11 @@ class Bucket(MemoryBucket):
     @staticmethod
     def etag(data: bytes) -> str:
         return f'"{len(data):032x}"'
+
+    def answer(self, request: http_servers.Request) -> tuple[int, dict[str, str], bytes]:
+        if "Authorization" not in request.headers:
+            return 403, {}, b"<Error><Code>AccessDenied</Code></Error>"
+        return super().answer(request)
 
 
 class Scattered(unittest.TestCase):
@@ -85,8 +91,17 @@ class Scattered(unittest.TestCase):
     def test_the_api_reads_leaves_from_a_peer(self) -> None:
         self.assertEqual(self.leaves_for(lambda: self.read_by_api(self.on_voter(), self.cache)), len(OFFSETS))
 
-    def test_a_node_without_credentials_still_reads(self) -> None:
-        self.read_by_api(self.in_origin(), self.cluster.add_cache("plain"))
+    def test_a_node_without_credentials_gets_leaves_through_a_voter(self) -> None:
+        self.port = remora.free_ports(1)[0]
+        plain = self.cluster.add_cache("plain", "--metrics", f"127.0.0.1:{self.port}")
+        self.assertNotIn(b"through the voters", plain.cli("doctor", check=None).stdout)
+        self.assertEqual(self.leaves_for(lambda: self.read_by_api(self.in_origin(), plain)), len(OFFSETS))
+
+        # The doctor reports this supported setup, and does not warn of it.
+        with plain.api() as api:
+            findings = [finding for finding in api.call("node.doctor")["findings"] if finding["check"] == "origins"]
+        self.assertEqual({finding["state"] for finding in findings}, {"well"})
+        self.assertRegex(findings[-1]["text"], "through the voters.*Volume v[0-9]+: .*HTTP 403")
 
     @needs_fuse
     def test_a_mount_reads_leaves_from_an_origin(self) -> None:

@@ -306,6 +306,73 @@ static void only_a_trusted_neighbour_replaces_the_origin(void **state)
     assert_int_equal(gossip_peer_swarm(world_peer(f->world, READER))->bad_pieces, 1);
 }
 
+static uint64_t downloaded_by(const struct fixture *f, size_t node)
+{
+    return world_bucket_traffic(f->world, node).received_bytes;
+}
+
+static int deny_reader(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    size_t *denials = context;
+
+    (void)order;
+    if (node != READER)
+        return 0;
+    ++*denials;
+    return REPLICA_E_DENIED;
+}
+
+static void voters_relay_single_leaves_to_a_node_that_the_origin_denies(void **state)
+{
+    struct fixture *f = *state;
+    size_t denials = 0;
+
+    world_bucket_set_filter(f->world, deny_reader, &denials);
+    for (size_t i = 0; i < 100; i++)
+        assert_true(read_anywhere(f, READER));
+    world_bucket_set_filter(f->world, NULL, NULL);
+
+    assert_int_equal(denials, 1);
+    assert_in_range(status_of(f, READER).peer_bytes, 95 * LEAF, 100 * LEAF);
+    assert_in_range(downloaded_by(f, WORLD_NODE_NONE), 95 * LEAF, 101 * LEAF);
+}
+
+static void a_relay_needs_the_permission_for_the_volume(void **state)
+{
+    struct fixture *f = *state;
+    const uint64_t before = downloaded_by(f, WORLD_NODE_NONE);
+
+    world_bucket_set_credentials(f->world, READER, false);
+    confine(f, READER);
+    assert_false(read_at(f, READER, SOMEWHERE, PAGE));
+    assert_int_equal(downloaded_by(f, WORLD_NODE_NONE), before);
+}
+
+static void a_changed_object_is_not_relayed(void **state)
+{
+    struct fixture *f = *state;
+
+    world_bucket_set_credentials(f->world, READER, false);
+    assert_true(read_at(f, READER, SOMEWHERE, PAGE));
+    world_origin_put(f->origin, 0, OBJECT_SIZE);
+    assert_false(read_at(f, READER, ELSEWHERE, PAGE));
+}
+
+static void every_read_that_finds_no_source_counts_as_a_fallback(void **state)
+{
+    struct fixture *f = *state;
+
+    for (size_t node = 0; node < NODES; node++)
+        world_bucket_set_credentials(f->world, node, false);
+    for (size_t i = 0; i < 5; i++)
+        assert_false(read_anywhere(f, READER));
+    assert_int_equal(status_of(f, READER).fallbacks, 5);
+
+    /* A long read would have fetched chunks in any case. */
+    assert_false(read_at(f, READER, SOMEWHERE, LEAVES_READ_MAX + 1));
+    assert_int_equal(status_of(f, READER).fallbacks, 5);
+}
+
 static void a_changed_object_gives_no_leaves(void **state)
 {
     struct fixture *f = *state;
@@ -338,6 +405,24 @@ static void a_silent_origin_delays_only_one_read(void **state)
     world_bucket_release(f->world);
     world_run_for(f->world, 30000);
     assert_true(read_at(f, READER, ELSEWHERE, PAGE));
+}
+
+static void a_late_relay_is_not_blamed_on_the_voter(void **state)
+{
+    struct fixture *f = *state;
+
+    world_bucket_set_credentials(f->world, READER, false);
+    assert_true(read_at(f, READER, SOMEWHERE, PAGE));
+    world_bucket_set_filter(f->world, hold_requests, NULL);
+    assert_false(read_at(f, READER, ELSEWHERE, PAGE));
+
+    world_bucket_set_filter(f->world, NULL, NULL);
+    world_bucket_release(f->world);
+    assert_true(read_at(f, READER, ELSEWHERE, PAGE));
+
+    const struct gossip_leaves *leaves = gossip_leaves_of(gossip_peer_swarm(world_peer(f->world, READER)));
+    for (size_t i = 0; i < LEAVES_PAUSES_MAX; i++)
+        assert_int_equal(leaves->pauses[i].until_ms, 0);
 }
 
 static void one_late_answer_among_prompt_ones_is_forgiven(void **state)
@@ -374,6 +459,15 @@ static void reads_end_with_the_right_bytes_or_none_under_faults(void **state)
         world_run_for(f->world, 1000);
     }
     assert_in_range(served, 1, 149);
+}
+
+static void relays_end_with_the_right_bytes_or_none_under_faults(void **state)
+{
+    const struct fixture *f = *state;
+
+    for (size_t node = VOTERS; node < NODES; node++)
+        world_bucket_set_credentials(f->world, node, false);
+    reads_end_with_the_right_bytes_or_none_under_faults(state);
 }
 
 /* Patterns */
@@ -542,6 +636,12 @@ int main(void)
         TEST(older_voters_are_not_asked, with_old_voters),
         TEST(a_sample_costs_one_leaf_for_each_read, with_hub),
         TEST(only_a_trusted_neighbour_replaces_the_origin, with_object),
+        TEST(voters_relay_single_leaves_to_a_node_that_the_origin_denies, with_object),
+        TEST(a_relay_needs_the_permission_for_the_volume, with_object),
+        TEST(a_changed_object_is_not_relayed, with_object),
+        TEST(every_read_that_finds_no_source_counts_as_a_fallback, with_object),
+        TEST(a_late_relay_is_not_blamed_on_the_voter, with_object),
+        TEST(relays_end_with_the_right_bytes_or_none_under_faults, with_object),
         TEST(a_changed_object_gives_no_leaves, with_object),
         TEST(a_silent_origin_delays_only_one_read, with_object),
         TEST(one_late_answer_among_prompt_ones_is_forgiven, with_object),

@@ -84,7 +84,7 @@ void gossip_leaves_serve_end(struct gossip_leaves *leaves, struct gossip_leaves_
 
 struct gossip_leaves_status {
     uint64_t peer_bytes, origin_bytes; /* received; the latter also from buckets */
-    uint64_t fallbacks;                /* accepted reads that had to fetch chunks after all */
+    uint64_t fallbacks; /* scattered reads that fetched chunks, because no source gave leaves */
     uint64_t memory_bytes;
 };
 struct gossip_leaves_status gossip_leaves_status(const struct gossip_leaves *leaves);

@@ -112,7 +112,7 @@ void leaves_move_part(struct leaves_part *part, enum leaves_state state)
 {
     struct gossip_leaves *leaves = part->leaves;
 
-    assert(state >= part->state);
+    assert(state >= part->state || part->is_relayed);
 
     replica_list_remove(&leaves->parts[part->state], &part->in_state);
     replica_list_append(&leaves->parts[state], &part->in_state);
@@ -296,5 +296,5 @@ void leaves_check_invariants(const struct gossip_leaves *leaves)
     assert(leaves->files.n == leaves->files_by_use.n);
     assert(leaves->files.n <= LEAVES_FILES_MAX);
     assert(leaves->reads.n <= LEAVES_READS_MAX);
-    assert(leaves->admitted.n + leaves->taken.n + leaves->prepared.n <= LEAVES_UPLOADS_MAX);
+    assert(leaves_serve_count(leaves) <= LEAVES_UPLOADS_MAX);
 }

@@ -11,6 +11,9 @@
  *   QUEUED ──▸ ASKING a voter, and the peers that it names ──▸ READY ──old, displaced or purged──▸ freed
  *                 └──none has it──▸ DOWNLOADING ──────────────────┘
  *
+ * If the node cannot read an origin, the part is QUEUED once more, and then ASKING a voter to *relay* it: to
+ * download the leaves and pass them on.
+ *
  * A part that fails is freed. A waiting read ends when all of its leaves are READY, or one has no part.
  *
  * Invariant: a READY part was proven against the content id, or came from a source that its volume trusts.
@@ -47,6 +50,7 @@ struct leaves_file {
     struct replica_list parts; /* the latest first */
     bool is_shared;            /* Other nodes have or need its chunks, or it has no leaf ids. */
     bool was_served;           /* Its last accepted read got its leaves. */
+    bool needs_relay;          /* This node's download from the origin has failed, and no relay has since. */
 
     /* As a voter */
     uint64_t asked; /* leaves, by nodes that could cache the file */
@@ -62,6 +66,7 @@ struct leaves_part {
     struct leaves_file *file;
     struct gossip_leaves_range range;
     bool is_unread; /* It was prefetched, and no read has asked for it yet. */
+    bool is_relayed; /* Its last source is a voter that downloads it. */
     enum leaves_state state;
     uint64_t since_ms; /* in that state */
 
@@ -103,7 +108,7 @@ struct gossip_leaves {
     bool has_news;             /* for one of them */
     struct replica_buffer joined;
 
-    struct replica_list admitted, taken, prepared; /* uploads */
+    struct replica_list relayed, admitted, taken, prepared; /* uploads */
     struct gossip_leaves_status status;
 };
 
@@ -149,6 +154,7 @@ void leaves_fetch_tick(struct gossip_leaves *leaves, struct gossip_update *updat
 int leaves_fetch_receive(void *context, const struct gossip_message *message, struct gossip_update *update);
 void leaves_serve_tick(struct gossip_leaves *leaves, struct gossip_update *update);
 int leaves_serve_receive(void *context, const struct gossip_message *message, struct gossip_update *update);
+size_t leaves_serve_count(const struct gossip_leaves *leaves); /* the uploads in all states */
 void leaves_serve_close(struct gossip_leaves *leaves);
 
 #endif

@@ -77,6 +77,32 @@ static void download_from_bucket(struct leaves_part *part)
 
 /* The origin */
 
+/* The part waits in the queue again, because the answer counts against ASKED_MAX. */
+static void queue_for_relay(struct leaves_part *part)
+{
+    const struct gossip_swarm *swarm = part->leaves->swarm;
+    const struct gossip_running *running = swarm->bucket_ops->running(swarm->bucket);
+
+    assert(!part->is_relayed);
+
+    /* Voters are meant to read the origin themselves. The swarm finds one that can. */
+    if (!swarm->directory.caches(swarm->directory.context, &part->file->volume)) {
+        fail_part(part);
+        return;
+    }
+
+    part->is_relayed = true;
+    leaves_move_part(part, LEAVES_QUEUED);
+    gossip_update_wake(running->update, running->time.now_ms);
+}
+
+/* The node tries the origin itself again, because it may have recovered sooner than the voter. */
+static void fail_relay(struct leaves_part *part)
+{
+    part->file->needs_relay = false;
+    fail_part(part);
+}
+
 static int on_part_downloaded(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct leaves_part *part = context;
@@ -90,7 +116,8 @@ static int on_part_downloaded(struct gossip_bucket *bucket, void *context, const
         return 0;
     }
     if (answer->code != 0 || answer->size != part->download.size) {
-        fail_part(part);
+        part->file->needs_relay = true;
+        queue_for_relay(part);
         return 0;
     }
 
@@ -107,9 +134,7 @@ static void download_from_origin(struct leaves_part *part, struct gossip_update 
     struct replica_origin_object object;
     struct replica_content_id donor;
 
-    /* An untrusted node prefers the voters' relay, because it cannot pass on what it downloads. */
     if (!ops->is_readable(swarm->bucket, &file->volume) ||
-        !ops->origin_trusts(swarm->bucket, &file->volume, NULL) ||
         ops->origin_find(swarm->bucket, &file->volume, &file->content, &object) != 0) {
         fail_part(part);
         return;
@@ -120,6 +145,12 @@ static void download_from_origin(struct leaves_part *part, struct gossip_update 
             swarm->contents, &donor,
             (struct replica_piece){REPLICA_PIECE_CHUNK, part->range.first / REPLICA_CHUNK_LEAVES})) {
         leaves_free_part(part);
+        return;
+    }
+
+    /* An untrusted node prefers the voters' relay, as it does for chunks. */
+    if (file->needs_relay || !ops->origin_trusts(swarm->bucket, &file->volume, NULL)) {
+        queue_for_relay(part);
         return;
     }
 
@@ -191,7 +222,8 @@ static void send_question(struct leaves_part *part, const struct replica_id *to,
                                              .volume = part->file->volume,
                                              .content = part->file->content,
                                              .range = part->range,
-                                             .fits = leaves_fits_cache(leaves, part->file)};
+                                             .fits = leaves_fits_cache(leaves, part->file),
+                                             .wants_relay = part->is_relayed};
 
     part->number = question.number;
     leaves_move_part(part, LEAVES_ASKING);
@@ -215,9 +247,10 @@ static void ask_next_source(struct leaves_part *part, struct gossip_update *upda
         return;
     }
 
-    /* A request for the chunk makes its owner fetch and keep it for the whole group. */
-    if (reads_through_group(swarm, &part->file->volume))
-        leaves_free_part(part);
+    if (part->is_relayed)
+        fail_relay(part);
+    else if (reads_through_group(swarm, &part->file->volume))
+        leaves_free_part(part); /* A request for the chunk makes its owner keep it for the whole group. */
     else if (replica_contents_origin_is(&part->file->content))
         download_from_origin(part, update);
     else
@@ -243,6 +276,7 @@ static void start_part(struct leaves_part *part, struct gossip_update *update)
     else
         part->sources[0] = choose_voter(part, &entry->configuration);
     part->sources_n = 1;
+    part->asked_n = 0;
     ask_next_source(part, update);
 }
 
@@ -262,6 +296,25 @@ static const struct replica_id *asked_source(const struct leaves_part *part)
     return &part->sources[part->asked_n - 1];
 }
 
+static void time_out(struct leaves_part *part, struct gossip_update *update)
+{
+    struct gossip_leaves *leaves = part->leaves;
+
+    if (!part->is_relayed) {
+        gossip_rpc_silence_note(leaves->swarm->rpc, asked_source(part), &part->file->volume, part->since_ms);
+        leaves_pause(leaves, asked_source(part));
+        ask_next_source(part, update);
+        return;
+    }
+
+    /* The voter has just answered the first question, so it is the origin that is late. As with this node's
+     * own downloads, one late answer after a prompt one affects only its own read. */
+    if (part->file->was_served)
+        leaves_free_part(part);
+    else
+        fail_relay(part);
+}
+
 void leaves_fetch_tick(struct gossip_leaves *leaves, struct gossip_update *update)
 {
     const uint32_t timeout_ms = leaves->swarm->options.request_ms_min;
@@ -269,9 +322,7 @@ void leaves_fetch_tick(struct gossip_leaves *leaves, struct gossip_update *updat
     REPLICA_LIST_EACH (struct leaves_part, part, &leaves->parts[LEAVES_ASKING], in_state) {
         if (leaves->now_ms < part->since_ms + timeout_ms)
             break;
-        gossip_rpc_silence_note(leaves->swarm->rpc, asked_source(part), &part->file->volume, part->since_ms);
-        leaves_pause(leaves, asked_source(part));
-        ask_next_source(part, update);
+        time_out(part, update);
     }
 
     REPLICA_LIST_EACH (struct leaves_part, part, &leaves->parts[LEAVES_QUEUED], in_state) {
@@ -316,7 +367,7 @@ static void take_answer(struct leaves_part *part, const struct gossip_principal 
         break;
     case LEAVES_ABSENT:
         /* Only the first source may name others, so the search ends. */
-        for (size_t i = 0; part->asked_n == 1 && i < answer->others_n; i++)
+        for (size_t i = 0; part->asked_n == 1 && !part->is_relayed && i < answer->others_n; i++)
             part->sources[part->sources_n++] = answer->others[i];
         break;
     case LEAVES_SHARED:

@@ -71,6 +71,15 @@ static void prefetch_stride(struct gossip_leaves *leaves, struct leaves_file *fi
     }
 }
 
+/* Whether a read that fetches chunks is short and isolated, but its file has no source of leaves at present. */
+static bool is_fallback(const struct gossip_leaves *leaves, const struct leaves_file *file,
+                        const struct gossip_leaves_read *read)
+{
+    if (read->n > LEAVES_READ_MAX || leaves_is_stored(leaves, file, read->offset - 1))
+        return false;
+    return file->is_shared || leaves_is_paused(leaves, &file->volume);
+}
+
 enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves,
                                                     struct gossip_leaves_read *read, uint64_t now_ms)
 {
@@ -95,6 +104,8 @@ enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves
 
     struct planner_stride stride;
     const enum gossip_leaves_verdict verdict = planner_leaves_judge(leaves, file, read, &stride);
+    if (verdict == GOSSIP_LEAVES_CHUNKS && is_fallback(leaves, file, read))
+        leaves->status.fallbacks++;
     if (verdict != GOSSIP_LEAVES_ACCEPTED)
         return verdict;
 

@@ -1,20 +1,99 @@
 /* Serves leaves of the chunks in the store, to the peers that could also get those chunks.
  *
- *   admitted ──the shell takes it──▸ taken ──it has read and hashed the chunk──▸ prepared ──a step──▸ sent */
+ *   admitted ──the shell takes it──▸ taken ──it has read and hashed the chunk──▸ prepared ──a step──▸ sent
+ *
+ * A voter also *relays* leaves of an origin that it lacks, for a node that cannot read the origin. It downloads
+ * only those leaves and stores nothing. Such an upload is admitted with its answer, for the upload limit. */
 #include "transfer/leaves.h"
 
 #include "gossip/access.h"
 #include "gossip/rpc.h"
 #include "replica/contents_origin.h"
+#include "replica/origin.h"
+#include "transfer/swarm_hold.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 #define PEER_UPLOADS_MAX 32 /* twice what a peer of this version asks for */
+#define RELAYS_MAX       (LEAVES_UPLOADS_MAX / 2) /* A slow origin leaves places for stored chunks. */
+
+struct leaves_relay {
+    struct gossip_leaves_upload upload; /* first, so that it is freed like any upload */
+    struct gossip_leaves *leaves;
+    struct bucket_download download;
+};
 
 static struct replica_piece chunk_of(struct gossip_leaves_range range)
 {
     return (struct replica_piece){REPLICA_PIECE_CHUNK, range.first / REPLICA_CHUNK_LEAVES};
+}
+
+/* Relays */
+
+static int on_relay_downloaded(struct gossip_bucket *bucket, void *context,
+                               const struct bucket_answer *result)
+{
+    struct leaves_relay *relay = context;
+    struct gossip_leaves_upload *upload = &relay->upload;
+    struct leaves_answer answer = {.number = upload->number, .outcome = LEAVES_ABSENT};
+
+    (void)bucket;
+
+    /* After a refusal the asker fetches the chunk, and learns the cause from the swarm. */
+    if (result->code == 0 && result->size == relay->download.size) {
+        answer.outcome = LEAVES_GIVEN;
+        answer.bytes = result->data;
+        answer.size = result->size;
+    }
+    REPLICA_ENCODE(&upload->answer, leaves_wire_answer, &answer);
+    upload->bytes = answer.size;
+
+    replica_list_remove(&relay->leaves->relayed, &upload->link);
+    replica_list_append(&relay->leaves->admitted, &upload->link);
+    return 0;
+}
+
+static bool may_relay(const struct gossip_leaves *leaves, const struct leaves_question *question)
+{
+    const struct gossip_swarm *swarm = leaves->swarm;
+
+    return question->wants_relay && replica_contents_origin_is(&question->content) &&
+           leaves->relayed.n < RELAYS_MAX && swarm->bucket != NULL &&
+           gossip_control_has_seat(swarm->control, &question->volume, &swarm->self) &&
+           swarm->bucket_ops->is_readable(swarm->bucket, &question->volume) &&
+           !swarm_hold_applies(swarm, &question->volume, leaves->now_ms);
+}
+
+/* Errors: NOTFOUND (the volume has no such object on this node), CORRUPT, IO, NOMEM. */
+static int start_relay(struct gossip_leaves *leaves, const struct gossip_leaves_upload *upload,
+                       const struct replica_id *volume)
+{
+    const struct gossip_swarm *swarm = leaves->swarm;
+    struct replica_origin_object object;
+
+    int rv = swarm->bucket_ops->origin_find(swarm->bucket, volume, &upload->content, &object);
+    if (rv != 0)
+        return rv;
+
+    struct leaves_relay *relay = malloc(sizeof *relay);
+    if (relay == NULL)
+        return REPLICA_E_NOMEM;
+
+    *relay = (struct leaves_relay){.upload = *upload, .leaves = leaves};
+    relay->download = (struct bucket_download){.volume = *volume,
+                                               .offset = upload->range.first * REPLICA_LEAF_SIZE,
+                                               .size = leaves_wire_size(&upload->content, upload->range),
+                                               .done = on_relay_downloaded,
+                                               .context = relay};
+    rv = swarm->bucket_ops->origin_read(swarm->bucket, &object, &relay->download);
+    if (rv != 0) {
+        free(relay);
+        return rv;
+    }
+
+    replica_list_append(&leaves->relayed, &relay->upload.link);
+    return 0;
 }
 
 /* Questions */
@@ -65,15 +144,26 @@ static bool passes_audit(const struct gossip_swarm *swarm, const struct replica_
     return gossip_access_check(swarm->control, &access) == 0;
 }
 
-static bool has_place(const struct gossip_leaves *leaves, const struct replica_id *asker)
+size_t leaves_serve_count(const struct gossip_leaves *leaves)
+{
+    return leaves->relayed.n + leaves->admitted.n + leaves->taken.n + leaves->prepared.n;
+}
+
+static size_t count_uploads_to(const struct replica_list *uploads, const struct replica_id *asker)
 {
     size_t n = 0;
 
-    REPLICA_LIST_EACH (const struct gossip_leaves_upload, upload, &leaves->taken, link)
+    REPLICA_LIST_EACH (const struct gossip_leaves_upload, upload, uploads, link)
         if (replica_id_equal(&upload->to, asker))
             n++;
-    return n < PEER_UPLOADS_MAX &&
-           leaves->admitted.n + leaves->taken.n + leaves->prepared.n < LEAVES_UPLOADS_MAX;
+    return n;
+}
+
+static bool has_place(const struct gossip_leaves *leaves, const struct replica_id *asker)
+{
+    const size_t n = count_uploads_to(&leaves->relayed, asker) + count_uploads_to(&leaves->taken, asker);
+
+    return n < PEER_UPLOADS_MAX && leaves_serve_count(leaves) < LEAVES_UPLOADS_MAX;
 }
 
 /* It may name other nodes in the answer. */
@@ -93,12 +183,15 @@ static enum leaves_outcome judge_question(struct gossip_leaves *leaves, const st
         directory->defers(directory->context, &question->volume, asker))
         return LEAVES_ABSENT;
 
+    /* A request for a relay follows an ordinary question, which has been counted and has named the others. */
     const bool is_voter = !directory->caches(directory->context, &question->volume);
-    if (is_voter && question->fits && exhausts_budget(leaves, asker, question))
+    const bool is_first = !question->wants_relay;
+    if (is_voter && is_first && question->fits && exhausts_budget(leaves, asker, question))
         return LEAVES_SHARED;
-    if (is_voter)
+    if (is_voter && is_first)
         name_neighbours(swarm, asker, &question->content, answer);
-    if (!replica_contents_has(swarm->contents, &question->content, chunk_of(question->range)))
+    if (!replica_contents_has(swarm->contents, &question->content, chunk_of(question->range)) &&
+        !may_relay(leaves, question))
         return LEAVES_ABSENT;
 
     /* The swarm brings a content into each zone only once. */
@@ -107,6 +200,26 @@ static enum leaves_outcome judge_question(struct gossip_leaves *leaves, const st
     if (!has_place(leaves, asker) || !passes_audit(swarm, asker, question, false))
         return LEAVES_ABSENT;
     return LEAVES_GIVEN;
+}
+
+/* Errors: those of start_relay. */
+static int admit_upload(struct gossip_leaves *leaves, const struct replica_id *asker,
+                        const struct leaves_question *question)
+{
+    const struct gossip_leaves_upload wanted = {
+        .to = *asker, .number = question->number, .content = question->content, .range = question->range};
+
+    if (!replica_contents_has(leaves->swarm->contents, &question->content, chunk_of(question->range)))
+        return may_relay(leaves, question) ? start_relay(leaves, &wanted, &question->volume)
+                                           : REPLICA_E_NOTFOUND;
+
+    struct gossip_leaves_upload *upload = malloc(sizeof *upload);
+    if (upload == NULL)
+        return REPLICA_E_NOMEM;
+
+    *upload = wanted;
+    replica_list_append(&leaves->admitted, &upload->link);
+    return 0;
 }
 
 int leaves_serve_receive(void *context, const struct gossip_message *message, struct gossip_update *update)
@@ -121,19 +234,14 @@ int leaves_serve_receive(void *context, const struct gossip_message *message, st
     struct leaves_answer answer = {.number = question.number};
     leaves->now_ms = leaves->swarm->rpc->now_ms;
     answer.outcome = judge_question(leaves, message->from, &question, &answer, update);
-    if (answer.outcome != LEAVES_GIVEN) {
-        GOSSIP_RPC_SEND(update, asker, GOSSIP_MODULE_SWARM, LEAVES_ANSWER, leaves_wire_answer, &answer,
-                        false);
-        return 0;
+    if (answer.outcome == LEAVES_GIVEN) {
+        const int rv = admit_upload(leaves, asker, &question);
+        if (rv == 0 || rv == REPLICA_E_NOMEM)
+            return rv;
+        answer.outcome = LEAVES_ABSENT;
     }
 
-    struct gossip_leaves_upload *upload = malloc(sizeof *upload);
-    if (upload == NULL)
-        return REPLICA_E_NOMEM;
-
-    *upload = (struct gossip_leaves_upload){
-        .to = *asker, .number = question.number, .content = question.content, .range = question.range};
-    replica_list_append(&leaves->admitted, &upload->link);
+    GOSSIP_RPC_SEND(update, asker, GOSSIP_MODULE_SWARM, LEAVES_ANSWER, leaves_wire_answer, &answer, false);
     return 0;
 }
 
@@ -193,7 +301,9 @@ void gossip_leaves_serve_prepare(struct gossip_leaves_upload *upload, struct rep
     const struct leaves_answer refusal = {.number = upload->number, .outcome = LEAVES_ABSENT};
     struct replica_buffer chunk = {0};
 
-    assert(upload->answer.size == 0);
+    /* A relay has its answer already. */
+    if (upload->answer.size > 0 || upload->answer.failed)
+        return;
 
     if (unverified != NULL && !replica_contents_origin_is(&upload->content) &&
         answer_from(upload, contents, unverified))
@@ -246,6 +356,7 @@ void leaves_serve_tick(struct gossip_leaves *leaves, struct gossip_update *updat
 
 void leaves_serve_close(struct gossip_leaves *leaves)
 {
+    free_uploads(&leaves->relayed);
     free_uploads(&leaves->admitted);
     free_uploads(&leaves->taken);
     free_uploads(&leaves->prepared);

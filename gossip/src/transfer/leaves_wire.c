@@ -31,6 +31,8 @@ void leaves_wire_question(struct replica_codec *c, struct leaves_question *quest
     replica_codec_uint(c, &question->range.first, UINT32_MAX);
     replica_codec_uint(c, &question->range.count, LEAVES_RANGE_MAX);
     replica_codec_bool(c, &question->fits);
+    if (replica_codec_has_more(c, question->wants_relay))
+        replica_codec_bool(c, &question->wants_relay);
     replica_codec_end(c);
 
     replica_codec_require(c, is_valid_range(&question->content, question->range));

@@ -17,6 +17,7 @@ struct leaves_question {
     struct replica_content_id content;
     struct gossip_leaves_range range; /* Decoding checks it against the content. */
     bool fits;                        /* The asker could cache the whole content. */
+    bool wants_relay; /* The asker cannot read the origin. A voter of 0.5 ignores this, and answers ABSENT. */
 };
 void leaves_wire_question(struct replica_codec *c, struct leaves_question *question);
 

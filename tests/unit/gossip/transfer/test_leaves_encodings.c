@@ -23,6 +23,17 @@ static void a_question_keeps_its_encoding(void **state)
     replica_buffer_close(&out);
 }
 
+static void a_request_for_a_relay_is_a_trailing_field(void **state)
+{
+    static const char BYTES[] =
+        "\x97\x07\xc4\x10" ZEROS_16 "\xc4\x28" ZEROS_16 ZEROS_16 "\0\0\0\0\0\x50\0\0\x11\x02\xc3\xc3";
+    struct leaves_question question = {0};
+    (void)state;
+
+    assert_int_equal(REPLICA_DECODE(BYTES, sizeof BYTES - 1, leaves_wire_question, &question), 0);
+    assert_true(question.wants_relay);
+}
+
 static void an_answer_keeps_its_encoding(void **state)
 {
     static const char BYTES[] =
@@ -73,6 +84,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_question_keeps_its_encoding),
+        cmocka_unit_test(a_request_for_a_relay_is_a_trailing_field),
         cmocka_unit_test(an_answer_keeps_its_encoding),
         cmocka_unit_test(a_range_lies_within_one_chunk_of_the_content),
     };

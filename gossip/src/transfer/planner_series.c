@@ -97,6 +97,7 @@ static void want_nothing(struct series *series)
 
 /* Headers, and files in order */
 
+/* Whether more than half of each file from the current one up to `at` is here. A loader may skip tensors. */
 static bool has_read_up_to(const struct gossip_swarm *swarm, const struct series *series, size_t at)
 {
     for (size_t i = series->current; i < at; i++) {
@@ -123,6 +124,7 @@ static void want_ahead(const struct gossip_swarm *swarm, struct series *series, 
     }
 }
 
+/* Headers that were prefetched cause no miss, so the next miss may be several files further on. */
 static bool is_next_header(const struct series *series, size_t at)
 {
     return at > series->current && series->files[at].read_to == 1 &&
@@ -149,6 +151,8 @@ static void look_past_end(const struct gossip_swarm *swarm, struct series *serie
  * so that readers of every n-th file lose little. */
 static void give_head_start(const struct gossip_swarm *swarm, struct series *series)
 {
+    assert(series->current < series->n);
+
     const struct file *first = &series->files[series->current];
     const struct swarm_fetch *fetch = swarm_fetch_find(swarm, &first->content);
     uint64_t chunks = 0;
@@ -286,6 +290,7 @@ static void follow_miss(const struct gossip_swarm *swarm, struct series *series,
     const uint64_t pattern = series->files[series->wants_shards ? series->current : at].pattern;
     const bool wants_shards = needs_shards(swarm, series, pattern);
 
+    /* The jumps have kept to a few files, as those of a rank that needs only its own shards do. */
     if (series->wants_shards && !wants_shards)
         want_nothing(series);
 
@@ -320,6 +325,10 @@ static void apply(struct gossip_swarm *swarm, const struct series *series, struc
     const struct gossip_swarm_directory *directory = &swarm->directory;
     const struct replica_content_id *content = &file->content;
     struct swarm_fetch *fetch;
+
+    assert(file->wanted != file->begun);
+
+    /* Only a prefetch of a whole file is worth ending. The short ones run out by themselves. */
     if (file->begun >= WANTED_AHEAD && file->wanted < WANTED_AHEAD)
         swarm_fetch_end_prefetch(swarm, content);
     file->begun = file->wanted;
@@ -327,6 +336,7 @@ static void apply(struct gossip_swarm *swarm, const struct series *series, struc
         (directory->may_prefetch != NULL &&
          !directory->may_prefetch(directory->context, &series->scope.directory.volume, content)))
         return;
+
     swarm_fetch_prefetch(swarm, &series->scope.directory.volume, content, count_wanted(file));
     if ((fetch = swarm_fetch_find(swarm, content)) == NULL)
         return;
@@ -334,6 +344,7 @@ static void apply(struct gossip_swarm *swarm, const struct series *series, struc
     fetch->large->is_read_all_over |= file->wanted == WANTED_SHARD;
 }
 
+/* A prefetch that already covers its whole file needs no more credit, and neither does ending one. */
 static bool lacks_credit(const struct gossip_swarm *swarm, const struct series *series,
                          const struct file *file)
 {
@@ -691,6 +702,7 @@ void planner_series_note_read(struct planner *planner, const struct gossip_cache
     }
 }
 
+/* A reader that waits for a slow source makes no further reads, but has not gone. */
 static bool is_awaited(const struct gossip_swarm *swarm, const struct series *series)
 {
     for (size_t i = 0; i < series->n; i++) {

@@ -20,6 +20,8 @@
 static uint32_t count_before(const struct swarm_large *large, uint32_t end, uint32_t most)
 {
     uint32_t n = 0;
+
+    /* A full word of the bitmap is counted at once. */
     while (n < end && n < most && swarm_bit(large->have, end - n - 1))
         n += (end - n) % 64 == 0 && large->have[(end - n) / 64 - 1] == UINT64_MAX ? 64 : 1;
     return n < most ? n : most;
@@ -87,16 +89,21 @@ uint32_t planner_window_end(const struct gossip_swarm *swarm, const struct swarm
     uint32_t n;
     if (!swarm_reader_is_in_order(swarm, fetch))
         return 0;
+
+    /* The window grows with the range that was read, so a program that stops early wastes little. */
     n = SWARM_AHEAD_MAX * large->scale * sources / SWARM_DEGREE;
     if (n < SWARM_AHEAD_MAX)
         n = SWARM_AHEAD_MAX;
     n = is_sparse(swarm, fetch)
             ? count_before(large, large->read_at, n * SPARSE_PART) / SPARSE_PART
             : count_before(large, large->read_at, n / SWARM_AHEAD_FACTOR) * SWARM_AHEAD_FACTOR;
+
     /* New nodes that start together would all be idle while their first chunk spreads. */
     if (swarm->received_bytes < SWARM_LEAD_CHUNKS * REPLICA_CHUNK_SIZE &&
         swarm_import_pace_is_shared(fetch) && !is_sparse(swarm, fetch))
         n = (uint32_t)replica_max(n, SWARM_LEAD_CHUNKS);
+
+    /* The cache, the write-behind buffer and the budget each limit it. A bucket's window has its own limits. */
     if (n > gossip_swarm_window_chunks(swarm->cache_bytes))
         n = gossip_swarm_window_chunks(swarm->cache_bytes);
     n = (uint32_t)replica_max(n, count_for_bucket(swarm, fetch));

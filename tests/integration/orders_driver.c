@@ -111,6 +111,7 @@ static struct gossip_bucket_order *read_order(const json_t *fields, uint64_t tok
         .extents_n = json_array_size(extents),
         .offset = number_of(fields, "offset"),
         .size = number_of(fields, "size"),
+        .quiet_ms = (uint32_t)number_of(fields, "quiet_ms"),
         .has_digest = digest.size > 0,
         .valid_ms = (uint32_t)number_of(fields, "valid_ms")};
     copy_text(fields, "bucket", order->bucket, sizeof order->bucket);

@@ -175,6 +175,25 @@ class Minio(AnyServer, unittest.TestCase):
         self.assertEqual([piece[0] for piece in reader.pieces], [small[0], zeros[0]])
         self.assertEqual((reader.read(small[0]), reader.read(zeros[0])), (datas[4], bytes(100_000)))
 
+    def test_a_quiet_fetch_reports_its_chunks_together_before_it_ends(self):
+        data, hour_ms = os.urandom(4 * MIB), 3_600_000
+        [[content, _, _, _, offset]] = self.upload([data])
+        ids, chunks = [content, 0, 1, False, offset], [content, 1, 4, False, offset + 4 * 32]
+
+        # The retry of the cut response lets time pass between the chunks.
+        reader = self.start("reader", self.env)
+        reader(FETCH, "data/1", extents=[ids])
+        self.proxy.inject("GET", "cut_response")
+        reader(FETCH, "data/1", extents=[chunks], quiet_ms=hour_ms)
+        self.assertEqual([piece[2:] for piece in reader.pieces], [[0, 3]])  # the first chunk, and three more
+        self.assertTrue(reader.read(content) == data)
+
+        self.store("data/1", self.stored("data/1")[:-MIB - 1])
+        reader = self.start("failing", self.env)
+        reader(FETCH, "data/1", extents=[ids])
+        reader(FETCH, "data/1", "MISMATCH", extents=[chunks], quiet_ms=hour_ms)
+        self.assertEqual([piece[2:] for piece in reader.pieces], [[0, 1]])
+
     def test_data_that_the_store_lacks_is_not_uploaded(self):
         extents = self.voter.pack([os.urandom(10)])[0]
         other = self.start("other", self.env)

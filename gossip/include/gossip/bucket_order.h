@@ -85,6 +85,9 @@ struct gossip_bucket_order {
     struct replica_extent *extents;
     size_t extents_n;
     uint64_t offset, size;
+    /* FETCH: the whole chunks that arrive within this time are reported together, with the next piece after it
+     * or at the end of the order. */
+    uint32_t quiet_ms;
     bool has_digest;
     uint8_t digest[GOSSIP_BUCKET_DIGEST_SIZE];
     uint32_t valid_ms;

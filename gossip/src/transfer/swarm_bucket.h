@@ -46,6 +46,7 @@ struct bucket_download {
     const struct replica_extent *extents; /* They are stored, and reported by PIECE events. */
     size_t extents_n;
     uint64_t offset, size; /* Without extents, these bytes are the answer's data. */
+    uint32_t quiet_ms;     /* as in gossip/bucket_order.h */
     bucket_done_fn *done;
     void *context;
     struct replica_buffer

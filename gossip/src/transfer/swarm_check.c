@@ -1,6 +1,7 @@
 /* What must hold between steps, for tests and the simulator. */
 #include "transfer/planner.h"
 #include "transfer/swarm.h"
+#include "transfer/swarm_import_job.h"
 
 #include <assert.h>
 
@@ -124,6 +125,21 @@ static void check_peer(const struct gossip_swarm *swarm, const struct swarm_peer
     assert(peer->window >= 1 && peer->window <= swarm->options.outstanding);
 }
 
+static void check_places(const struct swarm_imports *imports)
+{
+    uint32_t places = 0, large_places = 0;
+
+    REPLICA_LIST_EACH (const struct swarm_job, job, &imports->jobs, link) {
+        if (job->request == NULL)
+            assert(job->places == (job->is_abandoned ? 0 : 1));
+        places += job->places;
+        if (!job->is_small)
+            large_places += job->places;
+    }
+    assert(places == imports->places);
+    assert(large_places == imports->large_places);
+}
+
 void swarm_check_invariants(const struct gossip_swarm *swarm)
 {
     struct passing passing = {.giving_far = 0};
@@ -135,6 +151,8 @@ void swarm_check_invariants(const struct gossip_swarm *swarm)
         count_of_peer(peer, &passing);
     }
     check_passing(swarm, passing);
+    if (swarm->imports != NULL)
+        check_places(swarm->imports);
     planner_check_invariants(swarm->planner);
     assert(bytes == swarm->credit_used);
     assert(bytes <= swarm->options.credit_bytes || swarm->credit_used <= REPLICA_CHUNK_SIZE);

@@ -112,6 +112,8 @@ void swarm_import_set_places(struct swarm_job *job, uint32_t places)
     assert(imports->places >= job->places);
 
     imports->places = imports->places - job->places + places;
+    if (!job->is_small)
+        imports->large_places = imports->large_places - job->places + places;
     job->places = places;
 }
 

@@ -114,7 +114,7 @@ struct swarm_imports {
     struct bucket_reader *reader;
     struct bucket_locator locator;
     struct replica_list jobs, queued; /* jobs */
-    uint32_t places;                  /* of all jobs */
+    uint32_t places, large_places;    /* of all jobs, and of those for large contents */
     struct replica_list large;        /* imports that may have something to start */
     struct replica_list small;        /* fetches, by their `timer`, that have not chosen a source yet */
     struct replica_table blocks;      /* the jobs of small contents that further fetches may join */
@@ -204,6 +204,10 @@ uint32_t swarm_import_pace_window(const struct gossip_swarm *swarm);
 uint32_t swarm_import_pace_small_window(const struct gossip_swarm *swarm);
 /* How many further ranges or blocks may be leased now. */
 uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t window);
+/* How many places must be free before a large content asks for another lease. */
+uint32_t swarm_import_pace_batch(const struct gossip_swarm *swarm);
+/* The quiet_ms (gossip/bucket_order.h) of a download that no reader waits for. */
+uint32_t swarm_import_pace_quiet_ms(const struct gossip_swarm *swarm);
 /* So many other nodes import the content that is being planned. */
 void swarm_import_pace_share(struct gossip_swarm *swarm, uint32_t importers);
 /* How many further chunks are within this node's share of what the importers download. */

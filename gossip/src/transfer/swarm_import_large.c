@@ -20,7 +20,6 @@
 #define PAGES_AHEAD     2
 #define BUSY_FACTOR     8
 #define LAGGING_FACTOR  4  /* This node has so many times as many chunks as a lessee that lags. */
-#define LEASES_PER_WINDOW 16 /* A wide window is then 3 % empty on average. */
 #define SCANNED_WORDS   64 /* of one wanted range */
 
 _Static_assert(GOSSIP_SWARM_SOURCES_MAX <= BUCKET_LEASE_STORES_MAX, "a request names all holders");
@@ -335,6 +334,8 @@ static uint32_t start_download(struct gossip_swarm *swarm, struct swarm_fetch *f
     if (job == NULL)
         return 0;
     job->download.object = location->object;
+    if (!swarm_fetch_awaits(fetch, run))
+        job->download.quiet_ms = swarm_import_pace_quiet_ms(swarm);
     if (!swarm_import_add_extent(job, &extent) || !swarm_import_download(job, on_downloaded)) {
         swarm_import_free_job(job);
         return 0;
@@ -656,10 +657,7 @@ void swarm_import_large_pump(struct gossip_swarm *swarm)
 {
     struct replica_list *due = &swarm->imports->large;
     const uint32_t window = swarm_import_pace_window(swarm);
-
-    /* A lease and its URLs cost two round trips, whatever their size. On a fast link, thousands of downloads
-     * end each second, and asking after each would keep the event loops of this node and the voters busy. */
-    const uint32_t batch = window > GOSSIP_WINDOW_USUAL ? window / LEASES_PER_WINDOW : 1;
+    const uint32_t batch = swarm_import_pace_batch(swarm);
 
     for (uint32_t pass = 0; pass < 2; pass++) {
         const bool is_urgent = pass == 0;

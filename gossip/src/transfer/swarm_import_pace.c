@@ -15,6 +15,7 @@
 #define QUICK_MS     1000
 /* Downloads end out of order, and the others must go on while a reader waits for the slowest. */
 #define AHEAD_WINDOWS 2
+#define LEASES_PER_WINDOW 16 /* A wide window is then 3 % empty on average. */
 
 #define SHARED_MS    2000
 #define QUOTA_CHUNKS 2
@@ -71,6 +72,28 @@ uint32_t swarm_import_pace_free(const struct gossip_swarm *swarm, uint32_t windo
 {
     const struct swarm_imports *imports = swarm->imports;
     return (uint32_t)replica_excess(replica_min(window, imports->pace.window.limit), imports->places);
+}
+
+/* Only a fast link widens the window so far. Thousands of chunks then arrive each second, and work for each
+ * of them would take most of the event loop's time. */
+static bool is_wide(const struct gossip_swarm *swarm)
+{
+    return swarm_import_pace_window(swarm) > GOSSIP_WINDOW_USUAL;
+}
+
+/* A lease and its URLs cost this node and a voter the same, whatever their size. The batch is a part of what
+ * large contents have in flight, and not of the window: small contents take each place as soon as it is free,
+ * so a fixed batch would never come together while they have a queue. */
+uint32_t swarm_import_pace_batch(const struct gossip_swarm *swarm)
+{
+    if (!is_wide(swarm))
+        return 1;
+    return (uint32_t)replica_max(1, swarm->imports->large_places / LEASES_PER_WINDOW);
+}
+
+uint32_t swarm_import_pace_quiet_ms(const struct gossip_swarm *swarm)
+{
+    return is_wide(swarm) ? GOSSIP_RUN_REPORT_MS : 0;
 }
 
 /* Nodes that begin together share the first window, because the bucket's link may be no faster than one of theirs. */

@@ -320,9 +320,8 @@ void loop_handle(struct fan *fan, const struct happening *happening); /* An even
 void origin_init(struct fan *fan);
 void origin_close(struct fan *fan);
 void origin_written(struct fan *fan, uint32_t node, const struct segment *segment); /* It has ended a run. */
-/* Whether the node has so many requests in flight that each reports its chunks together, as in
- * node/src/backends/bucket/download.c. */
-bool origin_is_crowded(const struct fan *fan, uint32_t node);
+/* Whether the report of the segment's piece may wait for the others of its download (gossip/bucket_order.h). */
+bool origin_is_quiet(const struct fan *fan, uint32_t node, const struct segment *segment);
 void origin_answer(struct fan *fan, const struct happening *happening);             /* Steps the swarm. */
 static inline bool is_bucket(const struct fan *fan, uint32_t node)
 {

@@ -3,7 +3,6 @@
 #include "bucket/read/bucket_lease.h"
 #include "bucket/read/bucket_read.h"
 #include "fanout/inside.h"
-#include "gossip/bucket_window.h"
 #include "transfer/swarm.h"
 
 /* The swarm takes it for its module bucket, and for that module's reader. */
@@ -18,6 +17,7 @@ struct origin_call {
     bucket_done_fn *done;
     void *context;
     const struct replica_extent *extent; /* of a download that is under way */
+    uint64_t quiet_until_ns;             /* from its quiet_ms */
     struct bucket_lease_answer verdicts;
 };
 
@@ -102,7 +102,11 @@ static int read_start(struct bucket_reader *reader, struct bucket_download *down
     const struct replica_extent *extent = download->extents;
     if (download->extents_n == 0) /* A probe is not answered. */
         return 0;
-    add_call(client, download->done, download->context)->extent = extent;
+
+    struct origin_call *call = add_call(client, download->done, download->context);
+    call->extent = extent;
+    call->quiet_until_ns = client->fan->now_ns + (uint64_t)download->quiet_ms * NS_PER_MS;
+
     cpu_loop(client->fan, client->node, client->fan->now_ns);
     sender_upload(
         client->fan, 0, client->node,
@@ -133,9 +137,17 @@ void origin_written(struct fan *fan, uint32_t node, const struct segment *segmen
         }
 }
 
-bool origin_is_crowded(const struct fan *fan, uint32_t node)
+bool origin_is_quiet(const struct fan *fan, uint32_t node, const struct segment *segment)
 {
-    return fan->origin->clients[node].calls.n > GOSSIP_WINDOW_USUAL;
+    const uint32_t slot = replica_extent_slot(fan->contents[segment->file].length, segment->piece);
+
+    REPLICA_LIST_EACH (const struct origin_call, call, &fan->origin->clients[node].calls, link) {
+        const struct replica_extent *extent = call->extent;
+        if (extent != NULL && slot >= extent->first && slot < extent->first + extent->count &&
+            store_file_number(&extent->content) == segment->file)
+            return fan->now_ns < call->quiet_until_ns;
+    }
+    return false;
 }
 
 /* Leases */

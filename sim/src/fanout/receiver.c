@@ -75,7 +75,8 @@ static void add_to_report(struct fan *fan, struct connection *connection, uint32
         connection->unreported.following++;
     connection->unreported.size += size;
 
-    const bool is_each_reported = is_bucket(fan, connection->from) && !origin_is_crowded(fan, connection->to);
+    const bool is_each_reported =
+        is_bucket(fan, connection->from) && !origin_is_quiet(fan, connection->to, segment);
     if (code != 0 || segment->ends_run || is_each_reported ||
         fan->now_ns >= connection->reported_ns + (uint64_t)GOSSIP_RUN_REPORT_MS * NS_PER_MS)
         receiver_report(fan, connection);

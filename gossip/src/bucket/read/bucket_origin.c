@@ -94,6 +94,7 @@ struct gossip_bucket_order *bucket_origin_new_fetch(const struct gossip_volume *
     }
 
     order->extents[order->extents_n++] = *download->extents;
+    order->quiet_ms = download->quiet_ms;
     return order;
 }
 

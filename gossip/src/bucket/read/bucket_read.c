@@ -189,6 +189,7 @@ static int send_order(struct bucket_download *download, const struct gossip_volu
     if (size > 0) {
         memcpy(order->extents, download->extents, size);
         order->extents_n = download->extents_n;
+        order->quiet_ms = download->quiet_ms;
         (void)replica_buffer_append(&order->bytes, download->prefix.data, download->prefix.size);
     } else {
         order->offset = part != NULL ? part->offset : download->offset;

@@ -9,7 +9,6 @@
 #include "backends/bucket/task.h"
 
 #include "backends/bucket/origin.h"
-#include "gossip/bucket_window.h"
 #include "gossip/origin_order.h"
 #include "platform/process/loop_lazy.h"
 #include "replica/contents_buffer.h"
@@ -43,7 +42,7 @@ struct download {
     uint64_t end; /* of the range in the object */
     bool is_repeated, has_ended;
     bool is_copied; /* from the order's donor */
-    uint64_t quiet_until_ms; /* Chunks that arrive until then are reported together, when the order ends. */
+    uint64_t quiet_until_ms; /* from the order's quiet_ms */
 
     /* These belong to the thread that stores pieces. */
     struct slot_cursor next, first_wrong;
@@ -438,14 +437,9 @@ void node_bucket_download_begin(struct node_bucket_task *task)
     }
     *download = (struct download){.task = task,
                                   .end = drop_overlaps(task->order),
+                                  .quiet_until_ms = node_now_ms() + task->order->quiet_ms,
                                   .mutex = PTHREAD_MUTEX_INITIALIZER,
                                   .post = {.call = report_runs, .context = download}};
-
-    /* Only a fast link has this many requests in flight. A step for each chunk would then take most of the
-     * event loop's time, and gain nothing, because readers are far behind the newest requests. */
-    if (task->orders->tasks.n > GOSSIP_WINDOW_USUAL)
-        download->quiet_until_ms = node_now_ms() + GOSSIP_RUN_REPORT_MS;
-
     if (task->order->origin != NULL && task->order->origin->donor.length > 0)
         node_bucket_task_run(task, task->orders->host.movers, copy_from_donor, end_copy);
     else if (download->end > 0)

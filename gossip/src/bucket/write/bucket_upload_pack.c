@@ -21,8 +21,9 @@
 #define CONTENT_OBJECTS_MAX 16384
 /* While the voters are busy, objects grow until a PUT takes this many times as long as the wait for its URL, … */
 #define PUT_PER_URL_WAIT 32
-/* … but only to this multiple of the setting. */
-#define BUSY_GROWTH_MAX     4
+/* … but no longer than this. A slow or distant link delays URLs too, and there a larger object would only
+ * take longer to repeat after a failure, and to end before its id expires. */
+#define BUSY_PUT_MS_MAX     2000
 #define PAGE_READS          8 /* what reading and scanning a page of ids costs */
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
@@ -37,31 +38,45 @@ uint64_t bucket_upload_pack_bytes(const struct bucket_span *span)
         &(struct replica_extent){.content = span->content, .first = span->first, .count = span->count});
 }
 
+/* Whoever sets a size below OBJECT_BYTES_MIN wants small objects. Any other setting is only the usual size. */
+static uint64_t find_largest_size(const struct gossip_bucket *bucket)
+{
+    return bucket->options.object_bytes < OBJECT_BYTES_MIN ? bucket->options.object_bytes
+                                                           : REPLICA_OBJECT_DATA_MAX;
+}
+
 /* An object costs the voters the same work whatever its size, so dozens of writers on fast links would saturate
  * their event loops. A voter signs a URL without asking the bucket, so the wait for one shows its queue. Large
  * objects are not the rule, because a lone writer's window opens sooner with small ones. */
-static uint64_t choose_usual_size(const struct gossip_bucket *bucket, const struct packer *packer)
+static uint64_t choose_busy_size(const struct gossip_bucket *bucket, const struct packer *packer)
 {
-    const uint64_t setting = bucket->options.object_bytes;
-    const uint64_t wanted = packer->put_bytes_per_ms * packer->url_wait_ms * PUT_PER_URL_WAIT;
+    const uint64_t put_ms = clamp(packer->url_wait_ms * PUT_PER_URL_WAIT, 0, BUSY_PUT_MS_MAX);
 
-    return clamp(wanted, setting, BUSY_GROWTH_MAX * setting);
+    return clamp(packer->put_bytes_per_ms * put_ms, bucket->options.object_bytes, find_largest_size(bucket));
 }
 
-static uint64_t choose_size(const struct gossip_bucket *bucket, const struct packer *packer, uint64_t length)
+static uint64_t choose_size(const struct packer *packer, uint64_t usual, uint64_t length)
 {
-    const uint64_t usual = choose_usual_size(bucket, packer);
     const uint64_t wanted = packer->objects_n < HEAD_OBJECTS ? 0 : packer->left_bytes / TAIL_OBJECTS;
     const uint64_t size = clamp(wanted, clamp(usual, 0, OBJECT_BYTES_MIN), usual);
     return clamp(length / CONTENT_OBJECTS_MAX, clamp(size, 0, REPLICA_OBJECT_DATA_MAX),
                  REPLICA_OBJECT_DATA_MAX);
 }
 
-/* The spans of a stream grow with their file already, so only a small setting divides them. */
-static uint64_t choose_early_size(const struct gossip_bucket *bucket)
+/* length: of the object's first content. */
+static void begin_object(const struct gossip_bucket *bucket, struct upload *upload, uint64_t length)
 {
-    return bucket->options.object_bytes < OBJECT_BYTES_MIN ? bucket->options.object_bytes
-                                                           : REPLICA_OBJECT_DATA_MAX;
+    struct packer *packer = &upload->packer;
+
+    if (upload->plan.registered != NULL) {
+        /* The spans of a stream grow with their file already, so only a small setting divides them. */
+        packer->target_bytes = find_largest_size(bucket);
+        packer->busy_target_bytes = packer->target_bytes;
+    } else {
+        packer->target_bytes = choose_size(packer, bucket->options.object_bytes, length);
+        packer->busy_target_bytes = choose_size(packer, choose_busy_size(bucket, packer), length);
+    }
+    packer->objects_n++;
 }
 
 /* A short last chunk is never a hole, because its id would have to be computed for every file. */
@@ -123,9 +138,22 @@ static bool set_prefix(const struct bucket_plan *plan, struct replica_extent *ex
     return found != NULL;
 }
 
+static bool has_room(struct gossip_bucket *bucket, const struct packer *packer,
+                     const struct replica_content_id *content)
+{
+    if (packer->bytes < packer->target_bytes)
+        return true;
+    if (packer->bytes >= packer->busy_target_bytes)
+        return false;
+
+    /* Pieces that must be fetched stay in the store until their PUT ends, and the store may be small. */
+    bucket->update->reads++;
+    return replica_contents_state(bucket->contents, content) >= REPLICA_CONTENTS_FILLED;
+}
+
 /* The ids of a content share an object with its first chunk, so that one request can begin to read it. */
-static bool fits(const struct packer *packer, const struct replica_extent *extent, bool is_chunk,
-                 bool continues)
+static bool fits(struct gossip_bucket *bucket, const struct packer *packer,
+                 const struct replica_extent *extent, bool is_chunk, bool continues)
 {
     const uint64_t size = replica_extent_size(extent);
     if (packer->extents_n == 0)
@@ -137,7 +165,8 @@ static bool fits(const struct packer *packer, const struct replica_extent *exten
         packer->prefix_parts + extent->prefix.n > BUCKET_REGISTER_INHERITED_MAX ||
         (!continues && packer->extents_n == BUCKET_REGISTER_LOCATIONS_MAX))
         return false;
-    return extent->is_hole || packer->bytes < packer->target_bytes || (is_chunk && packer->ends_with_ids);
+    return extent->is_hole || (is_chunk && packer->ends_with_ids) ||
+           has_room(bucket, packer, &extent->content);
 }
 
 static int append(struct packer *packer, const struct replica_extent *extent, bool continues)
@@ -172,13 +201,9 @@ static int pack_next(struct gossip_bucket *bucket, struct upload *upload, const 
         *ret_missing = (struct bucket_span){span->content, extent.first, 1};
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_ABSENT;
     }
-    if (packer->extents_n == 0) {
-        packer->target_bytes = upload->plan.registered != NULL
-                                   ? choose_early_size(bucket)
-                                   : choose_size(bucket, packer, span->content.length);
-        packer->objects_n++;
-    }
-    if (!fits(packer, &extent, is_chunk, continues))
+    if (packer->extents_n == 0)
+        begin_object(bucket, upload, span->content.length);
+    if (!fits(bucket, packer, &extent, is_chunk, continues))
         return 1;
     packer->ends_with_ids = !is_chunk;
     packer->left_bytes -= size;

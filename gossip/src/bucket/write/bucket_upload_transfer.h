@@ -15,6 +15,7 @@ struct packer {
     struct replica_extent *extents;
     size_t extents_n, extents_capacity;
     uint64_t bytes, target_bytes; /* of that object's data */
+    uint64_t busy_target_bytes;   /* It is larger while the voters are busy. */
     size_t prefix_parts;          /* of its extents */
     bool ends_with_ids;
     struct replica_buffer ids; /* of one page of that span's content; empty: none */

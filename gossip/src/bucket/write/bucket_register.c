@@ -153,7 +153,7 @@ static int on_confirmed(struct gossip_bucket *bucket, void *context, const struc
 {
     struct registration *registration = context;
     if (answer->code == 0 || (answer->code == REPLICA_E_IO && REPLICA_MUTANT(BUCKET_INHERIT_UNCONFIRMED)))
-        registration->stage = REGISTRATION_READY;
+        bucket_register_batch_set_ready(registration);
     else
         bucket_register_batch_fail(bucket, registration, REPLICA_E_STALE, answer->reason);
     bucket->update->again = true;

@@ -43,6 +43,8 @@ struct registration {
  * told BUSY, and the result is NULL. */
 struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, struct bucket_volume *volume,
                                                const struct bucket_caller *caller, size_t n);
+/* Its checks have passed, so the next commit may take it. Its object and locations are final. */
+void bucket_register_batch_set_ready(struct registration *registration);
 void bucket_register_batch_remove(struct registration *registration);
 /* A repetition of a COPY can cross its answer, so a voter remembers its latest copies. The second function sets the
  * object's id if the same request has been carried out. */

@@ -33,9 +33,17 @@ struct copy {
     struct replica_object object;
 };
 
+/* Every step asks whether a commit is due, and many writers queue thousands of registrations, so these sums over
+ * the READY ones are kept. */
+struct ready {
+    size_t ops;
+    size_t inherited; /* registrations without a new object */
+};
+
 struct bucket_registrar {
     struct replica_list queue; /* in the order of their arrival */
     size_t queued;             /* their locations */
+    struct ready ready;
     size_t commits;            /* in flight */
     uint64_t batch;            /* the number of the next one */
     uint64_t crowded_until_ms;
@@ -74,9 +82,35 @@ struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, str
     return registration;
 }
 
+static void add_ready(struct ready *ready, const struct registration *registration)
+{
+    ready->ops += 1 + registration->locations_n;
+    if (replica_id_is_zero(&registration->object.id))
+        ready->inherited++;
+}
+
+static void subtract_ready(struct ready *ready, const struct registration *registration)
+{
+    assert(ready->ops > registration->locations_n);
+
+    ready->ops -= 1 + registration->locations_n;
+    if (replica_id_is_zero(&registration->object.id))
+        ready->inherited--;
+}
+
+void bucket_register_batch_set_ready(struct registration *registration)
+{
+    assert(registration->stage == REGISTRATION_CHECKING);
+
+    registration->stage = REGISTRATION_READY;
+    add_ready(&registration->volume->registrar->ready, registration);
+}
+
 void bucket_register_batch_remove(struct registration *registration)
 {
     struct bucket_registrar *registrar = registration->volume->registrar;
+    if (registration->stage == REGISTRATION_READY)
+        subtract_ready(&registrar->ready, registration);
     replica_list_remove(&registrar->queue, &registration->link);
     registrar->queued -= registration->locations_n;
     free(registration);
@@ -322,8 +356,10 @@ static int take(struct gossip_bucket *bucket, struct registration *registration,
     if (rv == 0)
         rv = replica_id_is_zero(&registration->object.id) ? take_inherited(bucket, registration, batch)
                                                           : take_new(bucket, registration, batch);
-    if (rv == 0)
+    if (rv == 0) {
+        subtract_ready(&registration->volume->registrar->ready, registration);
         registration->stage = REGISTRATION_COMMITTING;
+    }
     registration->batch = registration->volume->registrar->batch;
     if (explain_refusal(rv) == NULL)
         return rv;
@@ -385,15 +421,11 @@ static bool is_in_flight(const struct bucket_registrar *registrar, const struct 
 /* Inherited locations wait for all commits in flight, because the map does not show these yet. */
 static bool is_commit_due(const struct bucket_registrar *registrar)
 {
-    size_t ops = 0;
-    if (registrar->commits == 0 || registrar->commits == COMMITS_IN_FLIGHT_MAX)
-        return registrar->commits == 0;
-    REPLICA_LIST_EACH (const struct registration, at, &registrar->queue, link) {
-        if (at->stage == REGISTRATION_READY && replica_id_is_zero(&at->object.id))
-            return false;
-        ops += at->stage == REGISTRATION_READY ? 1 + at->locations_n : 0;
-    }
-    return ops >= BATCH_OPS_MAX / 2;
+    if (registrar->commits == 0)
+        return registrar->ready.ops > 0;
+    if (registrar->commits == COMMITS_IN_FLIGHT_MAX || registrar->ready.inherited > 0)
+        return false;
+    return registrar->ready.ops >= BATCH_OPS_MAX / 2;
 }
 
 static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *registrar, struct batch *batch)
@@ -454,11 +486,14 @@ static void check_registrar(const struct gossip_bucket *bucket, const struct buc
 {
     const struct bucket_registrar *registrar = volume->registrar;
     size_t queued = 0, commits = 0;
+    struct ready ready = {0};
     if (registrar == NULL)
         return;
     REPLICA_LIST_EACH (const struct registration, at, &registrar->queue, link) {
         assert(at->volume == volume);
         queued += at->locations_n;
+        if (at->stage == REGISTRATION_READY)
+            add_ready(&ready, at);
         if (at->stage != REGISTRATION_COMMITTING)
             continue;
         assert(at->batch < registrar->batch);
@@ -466,6 +501,8 @@ static void check_registrar(const struct gossip_bucket *bucket, const struct buc
         commits += bucket_call_has_callback(bucket, at);
     }
     assert(queued == registrar->queued);
+    assert(ready.ops == registrar->ready.ops);
+    assert(ready.inherited == registrar->ready.inherited);
     assert(commits == registrar->commits);
     assert(commits <= COMMITS_IN_FLIGHT_MAX);
 }

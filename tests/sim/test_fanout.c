@@ -295,7 +295,8 @@ static void slow_receivers_hold_up_no_zone(void **state)
     }
 }
 
-/* What they read next comes before what is rare. If only the chunk that one waits for did, it would be 0.20. */
+/* What they read next comes before what is rare. If only the chunk that one waits for did, it would be 0.20.
+ * The worst of 100 readers varies from 0.13 to 0.17 with the seed, so the median of three runs counts. */
 static void readers_in_order_seldom_stand_still(void **state)
 {
     struct fanout_options options;
@@ -304,7 +305,12 @@ static void readers_in_order_seldom_stand_still(void **state)
     options.nodes = 100;
     options.size = 512 * MIB;
     options.sequential = true;
-    assert_true(run_and_forget(&options).stalled_max < 0.16);
+
+    unsigned runs_below = 0;
+    for (options.seed = 1; options.seed <= 3; options.seed++)
+        if (run_and_forget(&options).stalled_max < 0.16)
+            runs_below++;
+    assert_in_range(runs_below, 2, 3);
 }
 
 /* Fast links, with the measured CPU costs. The long cases are in tests/bench/fanout_rows.py. */

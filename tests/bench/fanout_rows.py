@@ -12,7 +12,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 SIMULATOR = os.environ.get("REMORA_SIM", os.path.join(HERE, "..", "..", "build", "release", "sim", "remora-sim"))
 FIGURES = {"last": "last reader", "median": "median reader", "fetched": "all fetched", "seed": "the seed sent", "duplicates": "duplicates",
            "zone": "into a zone", "messages": "messages", "steady": "steady rate"}
-SEEDS = range(1, 6)  # On fast links, the time of one simulation varies by a tenth with its seed.
+SEEDS = range(1, 6)  # At 100 Gbit/s, the time of one simulation varies by a tenth with its seed.
 DUPLICATES_MAX = 0.01  # For the cases that have a goal.
 
 

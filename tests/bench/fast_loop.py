@@ -21,7 +21,9 @@ import sys
 import tempfile
 import time
 
-from shards import PORT  # It sets the path of the next imports.
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "integration"))
+os.environ.setdefault("REMORA", os.path.join(HERE, "..", "..", "build", "release", "node", "remora"))
 import buckets
 import remora
 from fanout_costs import Usage
@@ -34,7 +36,7 @@ from slow_clock import SlowClock
 from warm_memory import WarmMemory
 
 MIB = 1 << 20
-METRICS_PORT = 7419
+PORT, METRICS_PORT = 7410, 7419
 GOAL_GBIT, GOAL_S_PER_GIB = 100, 0.06  # At that rate, a GiB arrives in 0.086 s.
 FILE_MIB = 512  # The README's model has files of 546 MiB.
 REQUEST_LATENCY_MS = 30

@@ -149,8 +149,9 @@ def simulated(runner: Runner) -> Iterator[Cell]:
              "1 node, 100 Gbit/s, from S3": "--rate 100000 --nodes 1 --bucket --request-rate 90 --request-latency 30"}
     for label, case in cases.items():
         reader = "--mounted --read-threads 8" + ("" if "--mapped" in case else " --sequential")
+        seeds = SEEDS if "100 Gbit/s" in label else SEEDS[:1]
         outputs = [runner.run(SIMULATOR, f"fanout --files 30 --size {runner.scaled(16384)} {reader} {case} --seed {seed}")
-                   for seed in SEEDS]
+                   for seed in seeds]
         for line, column in {"elapsed": "simulated time", "last reader": "over the lower bound (ratio)",
                              "all fetched": "until the data has arrived (ratio)", "the seed sent": "from the source (copies)"}.items():
             yield label, column, statistics.median(figure(line, output) for output in outputs)

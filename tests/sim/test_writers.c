@@ -1,5 +1,6 @@
 /* Many machines save a checkpoint at once, and others resume from it (sim/writers.h). These are small sizes of
  * the section `writers` of tests/bench/report.py. */
+/* Labels: slow */
 #include "world_support.h"
 
 #include "sim/writers.h"

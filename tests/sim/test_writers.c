@@ -67,7 +67,7 @@ static void without_a_bucket_the_links_of_the_voters_are_the_limit(void **state)
     assert_in_range(result.voter_bytes, 2 * total, WRITERS_VOTERS * total * 101 / 100);
 }
 
-/* Eight writers load such slow loops about as 64 writers load real ones. With objects of the usual size, the
+/* Eight writers load such slow loops about as 40 writers load real ones. With objects of the usual size, the
  * voters would need three times as long as a link. */
 static void writers_make_larger_objects_for_busy_voters(void **state)
 {
@@ -76,6 +76,18 @@ static void writers_make_larger_objects_for_busy_voters(void **state)
 
     options.loop_us = 300;
     assert_in_range(run(&options).committed_ms, shard_ms(&options), shard_ms(&options) * 15 / 10);
+}
+
+/* These loops are as busy as with 64 writers. If the objects grew only after the first registration, the voters'
+ * queues would outlast the interval at which writers repeat their requests, and the commits would take five
+ * times as long as a link. */
+static void objects_grow_before_the_voters_are_overrun(void **state)
+{
+    struct writers_options options = make_options(8, 6144 /* MiB */, 25 /* Gbit/s */);
+    (void)state;
+
+    options.loop_us = 460;
+    assert_in_range(run(&options).committed_ms, shard_ms(&options), 2 * shard_ms(&options));
 }
 
 static void a_run_is_a_function_of_its_options(void **state)
@@ -93,6 +105,7 @@ int main(void)
         cmocka_unit_test(with_a_bucket_all_writers_take_about_as_long_as_one),
         cmocka_unit_test(without_a_bucket_the_links_of_the_voters_are_the_limit),
         cmocka_unit_test(writers_make_larger_objects_for_busy_voters),
+        cmocka_unit_test(objects_grow_before_the_voters_are_overrun),
         cmocka_unit_test(a_run_is_a_function_of_its_options),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

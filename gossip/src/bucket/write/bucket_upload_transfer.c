@@ -385,8 +385,10 @@ static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
     memcpy(request.digest, transfer->digest, sizeof request.digest);
     transfer->stage = TRANSFER_ASKING;
 
-    /* Before its first URL, a voter checks that the volume owns its prefix. That wait says nothing of its load. */
-    transfer->asked_ms = transfer->upload->bytes > 0 ? bucket->time.now_ms : 0;
+    /* Before its first URL, a voter checks that the volume owns its prefix. That wait says nothing of its load.
+     * The first registration would be too late a sign that this is over: busy voters answer it only after the
+     * writer has begun hundreds of small objects. */
+    transfer->asked_ms = transfer->upload->has_stored ? bucket->time.now_ms : 0;
     return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_WRITE_URL), bucket_wire_write_url, &request,
                       on_url, transfer);
 }

@@ -11,7 +11,8 @@ UNITS = {"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40, 
 # or milliseconds. FILE.NAME is a constant of FILE.c or FILE.h. A question mark skips a number that has no constant.
 LIMITS = {
     # Files and volumes
-    "scattered reads": "LEAVES_HELD_MAX * REPLICA_LEAF_SIZE; LEAVES_FILES_MAX; LEAVES_UPLOADS_MAX * LEAVES_RANGE_MAX * REPLICA_LEAF_SIZE",
+    "scattered reads": "LEAVES_HELD_MAX * REPLICA_LEAF_SIZE; LEAVES_FILES_MAX; leaves_bucket.LISTS_BYTES_MAX; ?; "
+                       "LEAVES_UPLOADS_MAX * LEAVES_RANGE_MAX * REPLICA_LEAF_SIZE",
     "file size": "REPLICA_CONTENT_SIZE_MAX",
     "path": "REPLICA_PATH_MAX; REPLICA_NAME_MAX; REPLICA_SYMLINK_MAX",
     "extended attributes per entry": "REPLICA_XATTRS_MAX; REPLICA_XATTRS_SIZE_MAX; REPLICA_XATTR_VALUE_MAX",

@@ -65,7 +65,7 @@ struct leaves_part {
     struct gossip_leaves *leaves;
     struct leaves_file *file;
     struct gossip_leaves_range range;
-    bool is_unread; /* It was prefetched, and no read has asked for it yet. */
+    bool is_unread;  /* It was prefetched, and no read has asked for it yet. */
     bool is_relayed; /* Its last source is a voter that downloads it. */
     enum leaves_state state;
     uint64_t since_ms; /* in that state */

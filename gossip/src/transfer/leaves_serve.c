@@ -15,7 +15,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define PEER_UPLOADS_MAX 32 /* twice what a peer of this version asks for */
+#define PEER_UPLOADS_MAX 32                       /* twice what a peer of this version asks for */
 #define RELAYS_MAX       (LEAVES_UPLOADS_MAX / 2) /* A slow origin leaves places for stored chunks. */
 
 struct leaves_relay {

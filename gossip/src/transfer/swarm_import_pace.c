@@ -14,7 +14,7 @@
 #define WINDOW_MIN   2
 #define QUICK_MS     1000
 /* Downloads end out of order, and the others must go on while a reader waits for the slowest. */
-#define AHEAD_WINDOWS 2
+#define AHEAD_WINDOWS     2
 #define LEASES_PER_WINDOW 16 /* A wide window is then 3 % empty on average. */
 
 #define SHARED_MS    2000

@@ -92,7 +92,7 @@ void world_node_crash(struct world *world, size_t node, bool lose_nothing);
 void world_node_leave(struct world *world, size_t node);
 /* As crash, right after the k-th write to its log from now on (1: the next; 0: not at all). */
 void world_node_crash_at_write(struct world *world, size_t node, uint64_t k);
-uint64_t world_node_writes(const struct world *world, size_t node); /* to its log so far, over all lives */
+uint64_t world_node_writes(const struct world *world, size_t node);  /* to its log so far, over all lives */
 uint64_t world_node_loop_us(const struct world *world, size_t node); /* that its event loop has been busy */
 bool world_node_is_up(const struct world *world, size_t node);
 /* Does nothing for so long, then everything late; 0: goes on now. */

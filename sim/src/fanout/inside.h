@@ -322,7 +322,7 @@ void origin_close(struct fan *fan);
 void origin_written(struct fan *fan, uint32_t node, const struct segment *segment); /* It has ended a run. */
 /* Whether the report of the segment's piece may wait for the others of its download (gossip/bucket_order.h). */
 bool origin_is_quiet(const struct fan *fan, uint32_t node, const struct segment *segment);
-void origin_answer(struct fan *fan, const struct happening *happening);             /* Steps the swarm. */
+void origin_answer(struct fan *fan, const struct happening *happening); /* Steps the swarm. */
 static inline bool is_bucket(const struct fan *fan, uint32_t node)
 {
     return fan->options->bucket && node == 0;

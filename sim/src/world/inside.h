@@ -190,13 +190,13 @@ struct node {
     char endpoint[GOSSIP_ENDPOINT_MAX + 1];
     struct gossip_principal principal;
     struct disk disk;
-    struct disk *kept;        /* a copy of it from before; NULL: none */
-    bool went_back;           /* … since it was up last: so have its views */
-    bool copied;              /* its disk is that of another one, with views that go on there */
-    bool is_forgotten;        /* or ephemeral, since its last start */
-    bool has_lost_store;      /* wiped, rolled back or overwritten by a copy, at any time */
-    uint32_t identity;        /* raised when the store at this address becomes another */
-    struct gossip_peer *peer; /* NULL: down */
+    struct disk *kept;                 /* a copy of it from before; NULL: none */
+    bool went_back;                    /* … since it was up last: so have its views */
+    bool copied;                       /* its disk is that of another one, with views that go on there */
+    bool is_forgotten;                 /* or ephemeral, since its last start */
+    bool has_lost_store;               /* wiped, rolled back or overwritten by a copy, at any time */
+    uint32_t identity;                 /* raised when the store at this address becomes another */
+    struct gossip_peer *peer;          /* NULL: down */
     struct replica_contents *contents; /* as the peer sees them: disk.contents, and any hollow ones */
     uint64_t loop_free_us, loop_us;    /* when its loop has done the work so far, and how long that was */
     uint64_t life;

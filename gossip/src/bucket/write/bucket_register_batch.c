@@ -44,8 +44,8 @@ struct bucket_registrar {
     struct replica_list queue; /* in the order of their arrival */
     size_t queued;             /* their locations */
     struct ready ready;
-    size_t commits;            /* in flight */
-    uint64_t batch;            /* the number of the next one */
+    size_t commits; /* in flight */
+    uint64_t batch; /* the number of the next one */
     uint64_t crowded_until_ms;
     struct bucket_quota quota;
     struct copy copies[COPIES_MAX]; /* a ring */

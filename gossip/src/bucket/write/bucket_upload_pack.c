@@ -23,8 +23,8 @@
 #define PUT_PER_URL_WAIT 32
 /* … but no longer than this. A slow or distant link delays URLs too, and there a larger object would only
  * take longer to repeat after a failure, and to end before its id expires. */
-#define BUSY_PUT_MS_MAX     2000
-#define PAGE_READS          8 /* what reading and scanning a page of ids costs */
+#define BUSY_PUT_MS_MAX 2000
+#define PAGE_READS      8 /* what reading and scanning a page of ids costs */
 
 static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
 {

@@ -20,7 +20,7 @@ struct packer {
     bool ends_with_ids;
     struct replica_buffer ids; /* of one page of that span's content; empty: none */
     uint32_t page;
-    unsigned fetches; /* of ids, since a page was last read */
+    unsigned fetches;          /* of ids, since a page was last read */
     uint64_t url_wait_ms;      /* that the last URL took to come from a voter */
     uint64_t put_bytes_per_ms; /* of the last PUT */
 };

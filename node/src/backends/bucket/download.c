@@ -41,7 +41,7 @@ struct download {
     struct node_bucket_task *task;
     uint64_t end; /* of the range in the object */
     bool is_repeated, has_ended;
-    bool is_copied; /* from the order's donor */
+    bool is_copied;          /* from the order's donor */
     uint64_t quiet_until_ms; /* from the order's quiet_ms */
 
     /* These belong to the thread that stores pieces. */

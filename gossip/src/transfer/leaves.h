@@ -34,8 +34,9 @@
 #define LEAVES_UPLOADS_MAX 256   /* Further requests are refused. */
 #define LEAVES_PAUSES_MAX  32    /* A new pause replaces the oldest. */
 
-#define LEAVES_WAIT_MS                                                                                       \
-    3000 /* of a read. It outlasts one silent peer. The swarm copes better with slow sources. */
+/* How long a read waits for leaves before it fetches chunks. That outlasts one silent peer, and the swarm
+ * copes better with slow sources. */
+#define LEAVES_WAIT_MS 3000
 
 /* A content in one volume, which this node or its peers read. */
 struct leaves_file {

@@ -71,7 +71,7 @@ static void prefetch_stride(struct gossip_leaves *leaves, struct leaves_file *fi
     }
 }
 
-/* Whether a read that fetches chunks is short and isolated, but its file has no source of leaves at present. */
+/* Whether a read fetches chunks only because its file has no source of leaves at present. */
 static bool is_fallback(const struct gossip_leaves *leaves, const struct leaves_file *file,
                         const struct gossip_leaves_read *read)
 {

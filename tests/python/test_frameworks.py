@@ -85,6 +85,6 @@ def test_the_cache_of_hugging_face(volume, tmp_path):
 
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), functools.partial(Hub, directory=tmp_path / "tiny")) as hub:
         threading.Thread(target=hub.serve_forever, daemon=True).start()
-        downloaded = run(HF_ENDPOINT=f"http://127.0.0.1:{hub.server_port}")
+        downloaded = run(HF_ENDPOINT=f"http://127.0.0.1:{hub.server_port}", HF_HUB_OFFLINE="0")
         hub.shutdown()
     assert run(HF_HUB_OFFLINE="1") == downloaded

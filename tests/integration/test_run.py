@@ -2,7 +2,9 @@
 import contextlib
 import itertools
 import os
+import re
 import select
+import shlex
 import shutil
 import signal
 import subprocess
@@ -36,13 +38,31 @@ class Running(unittest.TestCase):
     def test_create_makes_a_missing_volume_and_keeps_an_existing_one(self):
         with Alone() as node:
             place = os.path.join(node.directory, "place")
-            for _ in range(2):
-                node.cli("run", "-v", f"v:{place}:create", "--", "sh", "-c", f"echo run >>{place}/log")
+            for is_first in True, False:
+                said = node.cli("run", "-v", f"v:{place}:create", "--", "sh", "-c", f"echo run >>{place}/log").stderr
+                self.assertEqual(b"volume v is created" in said, is_first)
             self.assertEqual(read(node, "/log"), b"run\nrun\n")
 
             for source in ("v@tag", f"file://{node.directory}"):
                 refusal = node.cli("run", "-v", f"{source}:{place}:create", "--", "true", check=2)
                 self.assertIn(b"makes an empty volume", refusal.stderr)
+
+    def test_a_run_names_a_directory_whose_files_it_covers_and_its_advice_copies_them(self):
+        with Alone() as node:
+            place = os.path.join(node.directory, "my runs")
+            os.mkdir(place)
+            self.assertNotIn(b"not empty", node.cli("run", "-v", f"v:{place}:create", "--", "true").stderr)
+            with open(f"{place}/last.pt", "w") as checkpoint:
+                checkpoint.write("step 100")
+
+            for options in "", ":sub=job 7":
+                said = node.cli("run", "-v", f"v:{place}{options}", "--", "test", "!", "-e", f"{place}/last.pt").stderr.decode()
+                self.assertIn(f"{place} is not empty", said)
+                node.cli("put", *shlex.split(re.search("`remora put (.*)`", said)[1]))
+                self.assertEqual(node.cli("run", "-v", f"v:{place}{options}", "--", "cat", f"{place}/last.pt").stdout, b"step 100")
+
+            self.assertNotIn(b"remora put", node.cli("run", "-v", f"v:{place}:ro", "--", "true").stderr)
+            self.assertEqual(node.cli("run", "-q", "-v", f"v:{place}", "--", "true").stderr, b"")
 
     def test_a_home_that_the_shell_has_left(self):
         """It expands "~" at the beginning of a word only, and a program's output must not end up in a directory that is called so."""

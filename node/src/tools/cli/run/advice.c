@@ -8,6 +8,7 @@
 #include "tools/cli/output/format.h"
 #include "tools/cli/view.h"
 
+#include <dirent.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -121,6 +122,35 @@ void advice_give(struct cli *cli, const struct mount_words *words, const struct 
                  ":shared to the -v "
                  "option, or :commit=manual if the job makes group commits (docs/guides/training.md)",
                  words->volume);
+}
+
+/* A directory that is missing or unreadable counts as empty. */
+static bool has_entries(const char *path)
+{
+    DIR *directory = opendir(path);
+    if (directory == NULL)
+        return false;
+
+    const struct dirent *entry;
+    do
+        entry = readdir(directory);
+    while (entry != NULL && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0));
+
+    const bool has_entry = entry != NULL;
+    closedir(directory);
+    return has_entry;
+}
+
+/* A job that has so far saved to the local disk would silently start again without its checkpoints. */
+void advice_tell_covered(const struct mount_words *words, const char *path)
+{
+    if (!has_entries(path))
+        return;
+
+    cli_warn("%s is not empty, but the program sees only the files of %s there", path, words->volume);
+    if (mount_options_publishes(&words->options))
+        offer("`remora put %s %s/. /%s` copies the local files into the volume", words->name,
+              node_quote_path(path).text, words->sub[0] != '\0' ? node_quote_path(words->sub).text : "");
 }
 
 /* Most failures have other causes, so the logs of jobs do not get this line. */

@@ -8,6 +8,8 @@
 
 /* For a writable mount, whose view is open. */
 void advice_give(struct cli *cli, const struct mount_words *words, const struct remora_view *view);
+/* For a mount that will cover the local directory at path. */
+void advice_tell_covered(const struct mount_words *words, const char *path);
 /* The program has failed. The node never learns of a write to a read-only mount, so this can only guess. */
 void advice_after_failure(const struct mount_words *words);
 

@@ -162,7 +162,12 @@ static int create_if_missing(struct cli *cli, const char *name)
         return 0;
 
     error = remora_volume_create(cli->remora, name, 0 /* any version */, REMORA_IF_MISSING);
-    return error == 0 ? 0 : cli_call_fail(cli, error, name);
+    if (error != 0)
+        return cli_call_fail(cli, error, name);
+
+    /* With a misspelt name, this line is the only sign that the job has not resumed. */
+    cli_say(cli, "volume %s is created", name);
+    return 0;
 }
 
 /* Returns an error of remora.h. */
@@ -656,8 +661,12 @@ static int run_command(struct run *run)
         places[i] = (struct command_place){.path = place->place.path,
                                            .source = place->words.volume,
                                            .read_only = place->words.options.read_only};
-        if (!command_place_is_inner(places, i))
-            enclosure_place_make(&place->place);
+        if (command_place_is_inner(places, i))
+            continue;
+
+        if (!run->cli->quiet)
+            advice_tell_covered(&place->words, place->place.path);
+        enclosure_place_make(&place->place);
     }
     pass_socket(run);
     const pid_t reminder = begin_reminder(run);

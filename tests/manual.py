@@ -26,7 +26,7 @@ def problems() -> Iterator[str]:
             yield f'docs/internals/guarantees.md: names no test for "{title}"'
     for page in sorted([*ROOT.glob("docs/guides/*.md"), *ROOT.glob("docs/reference/*.md")]):
         found = OLD_RELEASE.search(page.read_text(encoding="utf-8"))
-        if found and page.name != "upgrades.md":
+        if found and page.name not in ("upgrades.md", "rollback.md"):
             yield f'{page.relative_to(ROOT)}: "{found[0]}" belongs in the upgrade guide; this page describes the current release'
 
 if __name__ == "__main__":

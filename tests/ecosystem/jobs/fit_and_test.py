@@ -26,7 +26,9 @@ class Model(lightning.LightningModule):
 lightning.seed_everything(1)
 loader = torch.utils.data.DataLoader(torch.randn(24, 4), batch_size=4)
 best = lightning.pytorch.callbacks.ModelCheckpoint(monitor="score", save_last=True)
+# The default logger depends on the installed packages, and TensorBoard's files differ between any two runs.
+logger = lightning.pytorch.loggers.CSVLogger(os.getcwd())
 trainer = lightning.Trainer(accelerator="cpu", strategy="ddp", devices=1, num_nodes=int(os.environ["WORLD_SIZE"]), max_epochs=4,
-                            callbacks=[best], enable_progress_bar=False, log_every_n_steps=1)
+                            callbacks=[best], logger=logger, enable_progress_bar=False, log_every_n_steps=1)
 trainer.fit(Model(), loader, loader)
 result = {"test": trainer.test(ckpt_path="best", dataloaders=loader), "best": os.path.relpath(best.best_model_path)}

@@ -23,6 +23,7 @@ set(KNOWN_LABELS
     long           # It starts early, so that no CPU is idle at the end.
     hours          # At full size, it takes up to some hours.
     large          # At full size, it needs 10 to 25 GiB of disk space, so only one such test runs at a time.
+    alone          # No other test runs beside it, because any program can disturb what it observes.
     # How it is built
     no-mutants     # It replaces a system call or a function of the cores, so it cannot be linked into remora-sim-mutants.
 )
@@ -77,6 +78,9 @@ function(schedule_test name kind labels)
 
   if("large" IN_LIST labels)
     set_tests_properties(${name} PROPERTIES RESOURCE_LOCK disk)
+  endif()
+  if("alone" IN_LIST labels)
+    set_tests_properties(${name} PROPERTIES RUN_SERIAL ON)
   endif()
 endfunction()
 

@@ -2,7 +2,7 @@
 
 The kernel flushes the checkpoint by itself after 30 s, or when any program on the machine calls sync(2) or
 writes much. So these tests need a quiet machine."""
-# Labels: gate
+# Labels: gate alone
 import json
 import os
 import pathlib

@@ -110,6 +110,7 @@ run_part() {
         cat build/release/Testing/Temporary/LastTest.log >>$log
         ;;
     differential)
+        use_last_release
         export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15 REMORA_TEST_SEED="$REMORA_SEED"
         check release -L differential
         export REMORA_TEST_LONG=1 REMORA_PODS=200

@@ -15,9 +15,9 @@ from remora import Cluster, unmount_below
 class Program:
     """Runs pod_program.py."""
 
-    def __init__(self):
-        self.process = subprocess.Popen([sys.executable, "-IS", f"{os.path.dirname(os.path.abspath(__file__))}/pod_program.py"], text=True,
-                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    def __init__(self, *arguments):
+        self.process = subprocess.Popen([sys.executable, "-IS", f"{os.path.dirname(os.path.abspath(__file__))}/pod_program.py", *arguments],
+                                        text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def __call__(self, function, *arguments):
         print(f"{function}(*{arguments})", file=self.process.stdin, flush=True)

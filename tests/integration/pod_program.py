@@ -8,11 +8,12 @@ import sys
 
 BLOCK = 4096
 BLOCKS_PER_WRITE = 16  # The kernel does not split such a write.
+SEPARATOR = b"\0" if "--binary" in sys.argv else b" "  # A mount publishes new text even if its writer is killed.
 held = []
 
 
 def block(number, index):
-    return b"%8d%8d" % (number, index) * (BLOCK // 16)
+    return b"%8d%7d%s" % (number, index, SEPARATOR) * (BLOCK // 16)
 
 
 def write_blocks(fd, number, first, end):

@@ -1,6 +1,7 @@
 """Pods of all access modes start, overlap and are killed on three machines that crash, shut down, return or vanish.
 
 Each claim is compared with a disk or an NFS export: a file has its last synced state, or a state of a later write that was not synced.
+A save whose pod is killed leaves the previous state.
 The claims work concurrently, and a crash interrupts them. REMORA_PODS sets the number of pods, and REMORA_SEED the random choices."""
 # Labels: differential
 import collections
@@ -33,6 +34,8 @@ class File:
         self.creations = set()  # unsynced states that were written while the file may have been absent
         self.orphans = set()  # such states of dead pods, which can still appear while the name is free
         self.is_rewritten = False  # It is open, and neither an fsync nor an explicit commit has followed its truncation.
+        self.is_abandoned = False  # Its writer was killed in that state, and its private mount still shows it.
+        self.previous = set()  # the durable states before that truncation
 
     def attempt(self, states):
         if None in self.durable:
@@ -47,7 +50,11 @@ class File:
     def lose_writer(self):
         self.shown = set(self.durable)
         self.orphans |= self.creations
-        self.is_rewritten = False
+        self.is_rewritten = self.is_abandoned = False
+
+    def set_aside(self):
+        self.shown, self.is_abandoned = set(self.previous), False
+        self.sync()
 
 
 def prefixes(number, blocks):
@@ -56,7 +63,7 @@ def prefixes(number, blocks):
 
 class Pod:
     def __init__(self, machine, target):
-        self.machine, self.target, self.run = machine, target, Program()
+        self.machine, self.target, self.run = machine, target, Program("--binary")
         self.open = None  # the name, number and blocks of a file that it has not closed
         self.has_lock = False
         self.changing = None  # the name in its current call
@@ -82,9 +89,21 @@ class Claim:
     def note(self, pod, *words):
         self.history.append(f"{time.strftime('%T')} {pod.machine.name} {pod.target.split('/')[-5]} {words}")
 
-    def sync_model(self):
+    def commit_model(self, is_explicit):
+        """A private mount commits. Unfinished files stay behind, and removals may wait for them."""
+        unfinished = [file for file in self.files.values() if file.is_abandoned or (file.is_rewritten and not is_explicit)]
         for file in self.files.values():
-            file.sync()
+            if file not in unfinished and not (unfinished and None in file.shown):
+                file.sync()
+
+    def set_aside_model(self):
+        """The commit at a pod's end sets abandoned files aside, and undoes the removals that were waiting for them."""
+        abandoned = [file for file in self.files.values() if file.is_abandoned]
+        for file in self.files.values():
+            if file in abandoned:
+                file.set_aside()
+            elif abandoned and None in file.shown:
+                file.shown = set(file.durable)
 
     # Pods
 
@@ -129,15 +148,14 @@ class Claim:
         pods.remove(pod)
 
     def kill(self, pod):
-        """The kernel closes its file. The commit leaves out the files that other pods are rewriting."""
         pod.changing = pod.open and pod.open[0]
+        self.release_lock(pod)
         self.unpublish(pod, self.pods)
         if pod.open:
-            self.complete(pod, {(pod.open[1:],)})
+            self.abandon(pod)
         if not self.is_shared and not (self.is_manual and self.pods):
-            for file in self.files.values():
-                if not file.is_rewritten:
-                    file.sync()
+            self.commit_model(is_explicit=False)
+            self.set_aside_model()
 
     def terminate(self, pod):
         if pod.open:
@@ -155,10 +173,14 @@ class Claim:
             pod.run.kill()
             self.pods.remove(pod)
             self.dead.append(pod)
-        for file in self.files.values() if lost and (self.is_shared or not self.pods) else ():
-            file.lose_writer()
+        for name, file in self.files.items() if lost and (self.is_shared or not self.pods) else ():
+            if not self.is_open(name):
+                file.lose_writer()
 
     # Files
+
+    def is_open(self, name):
+        return any(pod.open and pod.open[0] == name for pod in self.pods)
 
     def compare(self, pod, name, states):
         state = pod.run("read", name)
@@ -172,12 +194,30 @@ class Claim:
 
     def complete(self, pod, states):
         file, pod.changing = self.files[pod.changing], None
-        file.shown, file.is_rewritten = states, False
+        file.shown, file.is_rewritten, file.is_abandoned = states, False, False
         if self.is_shared:
             file.sync()
 
+    def abandon(self, pod):
+        """The kernel has closed the file of a killed pod, which must not replace the previous version."""
+        file = self.files[pod.changing]
+        was_held = file.is_rewritten
+        self.complete(pod, {(pod.open[1:],)})
+        if was_held and self.is_shared:
+            file.set_aside()
+        else:
+            file.is_abandoned = was_held
+
+    def release_lock(self, pod):
+        """In a shared mount, that may publish the other files that are being saved on the machine."""
+        if pod.has_lock and self.is_shared:
+            for other in self.pods:
+                if other is not pod and other.open and other.machine is pod.machine:
+                    self.files[other.open[0]].previous |= {(other.open[1:],)}
+        pod.has_lock = False
+
     def change(self, pod):
-        name = pod.changing = self.random.choice([name for name in NAMES if not any(other.open and other.open[0] == name for other in self.pods)])
+        name = pod.changing = self.random.choice([name for name in NAMES if not self.is_open(name)])
         file, number, blocks = self.files[name], next(self.numbers), self.random.choice([1, 2, 3, 5, 20, 40, 300])
         kind = self.random.choice(["rewrite", "replace", "append", "remove"] + ["begin"] * 6 * (pod.open is None))
         if any(other.changing == name for other in self.dead):
@@ -189,10 +229,14 @@ class Claim:
             states, arguments = {None} | file.orphans, []
         else:
             states, arguments = {((number, blocks),)}, [number, blocks]
+        if not file.is_abandoned:
+            file.previous = set(file.durable)
         file.attempt(prefixes(number, blocks) if kind in ("rewrite", "begin") else states)
         if kind == "begin":
-            file.is_rewritten = True
+            file.is_rewritten, file.is_abandoned = True, False
             pod.has_lock = self.random.random() < 0.1
+            if pod.has_lock and self.is_shared:  # The lock publishes a new file as an empty one.
+                file.previous = {state or () for state in file.previous}
             self.call(pod, kind, name, *arguments, pod.has_lock)
             pod.open, pod.changing = (name, number, blocks), None
         else:
@@ -210,12 +254,13 @@ class Claim:
     def finish(self, pod):
         self.extend(pod)
         self.call(pod, "close")
-        pod.open, pod.has_lock = None, False
+        pod.open = None
+        self.release_lock(pod)
 
     def sync(self, pod):
         self.call(pod, "sync")
         if not self.is_shared and not self.is_manual:
-            self.sync_model()
+            self.commit_model(is_explicit=True)
 
     # Rounds
 
@@ -293,7 +338,7 @@ class Fleet(unittest.TestCase):
         machine.shut_down()
         for claim in self.claims:
             if not claim.is_shared and not claim.is_manual and any(pod.machine is machine for pod in claim.pods):
-                claim.sync_model()  # The node has committed what the pods left.
+                claim.commit_model(is_explicit=False)  # The node has committed what the pods left.
             claim.bury(machine)
 
     def restart_node(self, machine):

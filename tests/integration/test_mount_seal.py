@@ -129,8 +129,8 @@ class Seals(unittest.TestCase):
         with root_node() as node:
             path, used = place_in(node), place_in(node, "used")
             pathlib.Path(used, ".gitkeep").touch()
-            for place in path, used:
-                node.cli("mount", "v", place)
+            self.assertNotIn(b"hides", node.cli("mount", "v", path).stderr)
+            self.assertIn(f"the mount hides the files in {used}".encode(), node.cli("mount", "v", used).stderr)
             self.assertRegex(node.cli("status").stdout.decode(), r"only here +1 file is beneath .*/used, .*\.gitkeep")
 
             node.stop()

@@ -64,6 +64,10 @@ class Running(unittest.TestCase):
             self.assertNotIn(b"remora put", node.cli("run", "-v", f"v:{place}:ro", "--", "true").stderr)
             self.assertEqual(node.cli("run", "-q", "-v", f"v:{place}", "--", "true").stderr, b"")
 
+            node.cli("mount", "v", place)
+            self.assertNotIn(b"not empty", node.cli("run", "-v", f"v:{place}", "--", "true").stderr)
+            node.cli("umount", place)
+
     def test_a_home_that_the_shell_has_left(self):
         """It expands "~" at the beginning of a word only, and a program's output must not end up in a directory that is called so."""
         with Alone() as node:

@@ -9,6 +9,7 @@
 #include "fs/mount/mount.h"
 #include "fs/mountd/client.h"
 #include "replica/plural.h"
+#include "tools/cli/mount/covered.h"
 #include "tools/cli/mount/fusermount.h"
 #include "tools/cli/mount/options.h"
 #include "tools/cli/patience.h"
@@ -435,8 +436,6 @@ static int cover_as_user(struct cli *cli, struct target *target, int *ret_error)
     if (beneath >= 0)
         close(beneath);
 
-    if (is_mounted_now && !is_empty)
-        cli_warn("the mount hides the files in %s; " MOUNT_HIDDEN_ADVICE, target->path);
     if (is_mounted_now)
         cli_say(
             cli,
@@ -485,12 +484,18 @@ int cli_verb_mount(struct cli *cli)
         code = cli_mount_require(cli, &target.options);
     if (code == 0)
         code = make_directory(cli, &target);
+
+    /* With --fuse-fd, the directory is already covered, and nobody answers there yet. */
+    const bool hides_files = code == 0 && !cli_flag(cli, "fuse-fd") && cli_covered_has_entries(target.path);
     if (code == 0)
         code = mount_target(cli, &target);
     if (code != 0) {
         remove_made(cli->args.words[1], target.made_n);
         return code;
     }
+
+    if (hides_files)
+        cli_warn("the mount hides the files in %s; " MOUNT_HIDDEN_ADVICE, target.path);
     warn_of_option(cli->args.words[1]);
     cli_say(cli, "%s is mounted at %s", cli->args.origin != NULL ? cli->args.origin : cli->args.words[0],
             target.path);

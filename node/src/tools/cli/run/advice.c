@@ -4,11 +4,11 @@
 #include "platform/process/quote.h"
 #include "replica/plural.h"
 #include "replica/view_aside.h"
+#include "tools/cli/mount/covered.h"
 #include "tools/cli/mount/last_explicit.h"
 #include "tools/cli/output/format.h"
 #include "tools/cli/view.h"
 
-#include <dirent.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -124,27 +124,10 @@ void advice_give(struct cli *cli, const struct mount_words *words, const struct 
                  words->volume);
 }
 
-/* A directory that is missing or unreadable counts as empty. */
-static bool has_entries(const char *path)
-{
-    DIR *directory = opendir(path);
-    if (directory == NULL)
-        return false;
-
-    const struct dirent *entry;
-    do
-        entry = readdir(directory);
-    while (entry != NULL && (strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0));
-
-    const bool has_entry = entry != NULL;
-    closedir(directory);
-    return has_entry;
-}
-
 /* A job that has so far saved to the local disk would silently start again without its checkpoints. */
 void advice_tell_covered(const struct mount_words *words, const char *path)
 {
-    if (!has_entries(path))
+    if (!cli_covered_has_entries(path))
         return;
 
     cli_warn("%s is not empty, but the program sees only the files of %s there", path, words->volume);

@@ -98,7 +98,9 @@ class Tokens(Growing):
         store = cache.json(f"/mnt/old/remora up --join {issued['token']} {PATIENT}; remora wait")["store"]
         self.grow()
 
+        self.assertIn("the node still runs 0.5", cache.sh("remora status", check=None))
         self.assertEqual(cache.json("remora up")["action"], "restarted")
+        self.assertNotIn("the node still runs", cache.sh("remora status", check=None))
         remora.wait_for("the warning", lambda: "gpus depends" in cache.sh("remora status", check=None))
         line = line_of(cache.sh(advice(cache.sh("remora status"), "gpus depends")))
         self.assertEqual(cache.json(f"/mnt/old/{line}; remora ls v; remora wait")["store"], store)

@@ -13,6 +13,7 @@
 #include "tools/cli/background/tokens.h"
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #define ROW "%-11s"
@@ -73,10 +74,24 @@ static void print_survival(const struct background_summary *summary)
         print_topic("tokens", &summary->stale_tokens);
 }
 
+/* Installing a release does not restart the node, so its fixes would seem to apply while they do not. */
+static void note_other_release(const struct background_summary *summary, struct background_topic *notes)
+{
+    if (strcmp(cli_value_text(summary->info, "version"), REMORA_VERSION) == 0)
+        return;
+
+    background_summary_add(notes,
+                           "this command is release " REMORA_VERSION
+                           ", but the node still runs %s; `remora up` restarts it",
+                           cli_value_label(summary->info, "version"));
+}
+
 static void print_screen(struct cli *cli, const struct background_summary *summary, const char *log)
 {
     struct background_topic notes = {0};
 
+    if (summary->is_managed)
+        note_other_release(summary, &notes);
     background_status_mounts_gather(cli, summary->mounts, &notes);
 
     print_health(summary);

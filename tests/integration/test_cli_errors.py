@@ -48,7 +48,7 @@ class Usage(Errors):
         for said, *arguments in (
                 ("a command is missing; see `remora help`", "--json"), ("did you mean `remora put`", "ptu"), ("did you mean --recursive", "ls", "--recursiv", "v"),
                 ("needs one of these subcommands: create list", "volume", "nothing"), ("did you mean `remora volume create`", "volume", "creat"), ('unexpected argument "x"; usage: remora version', "version", "x"),
-                ("--follow=warm", "mount", "v", "dir", "--follow", "warm"),
+                ("--follow=warm", "mount", "v", "dir", "--follow", "warm"), ("did you mean --join", "up", "--jion", "t"),
                 ("usage: remora put VOL LOCAL [REMOTE]", "put", "v"), ("argument 2 is empty", "ls", "v", ""), ("argument 1 is empty", "ls", ""),
                 ("--timeout takes a number of seconds, more than 0", "ls", "v", "--timeout", "0"), ("--socket needs a value: PATH", "ls", "v", "--socket"),
                 ('--socket takes PATH, not ""', "ls", "v", "--socket", ""), ("--version must be 1 or 2", "volume", "create", "v", "--version", "3"),

@@ -101,10 +101,12 @@ static int unknown_option(struct parser *parser, const char *word, const char *n
             snprintf(parser->message, CLI_MESSAGE_MAX, "%s", own->help);
             return -1;
         }
+
+        /* The first of two equally near names wins, so the global options come last. */
         consider_options(&guess, verb != NULL ? verb->options : NULL);
-        consider_options(&guess, CLI_GLOBAL_OPTIONS);
         for (size_t i = 0; i < count_settings(verb); i++)
             node_guess_consider(&guess, node_settings_at(i).name, node_settings_at(i).name);
+        consider_options(&guess, CLI_GLOBAL_OPTIONS);
         if (verb == NULL)
             node_guess_consider(&guess, "version", "version"); /* it stands alone */
     }

@@ -240,6 +240,7 @@ gate)
 full)
     shift
     full=yes
+    export REMORA_COVERAGE=ON # Only the long run reads the counts, and they slow the compiler and the tests.
     seed=${started}000
     parts=${*:-$(for part in $FULL_PARTS; do has_passed "$part" || echo "$part"; done)}
     ;;

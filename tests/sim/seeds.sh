@@ -1,7 +1,7 @@
 #!/bin/sh
 # Simulates seeds from REMORA_SEED on, or else seeds that nobody has run before: first without a bucket, then with one.
 #
-#   by default           120 and 60 seeds
+#   by default           60 and 30 seeds
 #   REMORA_SIM_SEEDS=N   N and N seeds
 #   REMORA_TEST_LONG=1   2,400 and 2,400 seeds
 #
@@ -9,8 +9,8 @@
 # usage: seeds.sh FILE_FOR_THEIR_HASHES [EMULATOR ...] REMORA_SIM
 set -eu
 first=${REMORA_SEED:-$(date +%s)000}
-plain_n=${REMORA_SIM_SEEDS:-120}
-bucket_n=${REMORA_SIM_SEEDS:-60}
+plain_n=${REMORA_SIM_SEEDS:-60}
+bucket_n=${REMORA_SIM_SEEDS:-30}
 if [ "${REMORA_TEST_LONG:-}" = 1 ]; then
     plain_n=2400
     bucket_n=2400

@@ -60,29 +60,45 @@ static void try_seeds(const struct mutant_search *search, struct mutant_catch *c
     pool_destroy(&pool);
 }
 
-/* It has to fail for want of the safeguard, and for nothing else. */
-static void try_test(enum replica_mutant mutant, struct mutant_catch *catch)
+/* Tests are deterministic, and many catch several mutants, so each runs only once without a mutant. */
+static bool is_known_to_pass(const struct mutant_catch *catches, enum replica_mutant mutant)
 {
+    for (enum replica_mutant earlier = REPLICA_MUTANT_NONE; earlier < mutant; earlier++) {
+        const struct mutant_catch *catch = &catches[earlier];
+        if (catch->caught && catch->test != NULL && strcmp(catch->test, catches[mutant].test) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* It has to fail for want of the safeguard, and for nothing else. */
+static void try_test(enum replica_mutant mutant, struct mutant_catch *catches)
+{
+    struct mutant_catch *catch = &catches[mutant];
     char words[SCHEDULE_WORDS_MAX];
     catch->caught = schedule_fails(catch->test, catch->words);
     mutant_switch(REPLICA_MUTANT_NONE);
-    if (catch->caught && mutant != REPLICA_MUTANT_CANARY && schedule_fails(catch->test, words)) {
+    if (!catch->caught || mutant == REPLICA_MUTANT_CANARY || is_known_to_pass(catches, mutant))
+        return;
+
+    if (schedule_fails(catch->test, words)) {
         catch->caught = false;
         snprintf(catch->words, sizeof catch->words, "the test fails with it, too: %s", words);
     }
 }
 
 void mutant_look(enum replica_mutant mutant, const struct mutant_search *search,
-                 struct mutant_catch *ret_catch)
+                 struct mutant_catch catches[REPLICA_MUTANT_N])
 {
+    struct mutant_catch *catch = &catches[mutant];
     double began_s = clock_real_s();
-    memset(ret_catch, 0, sizeof *ret_catch);
+    memset(catch, 0, sizeof *catch);
     mutant_switch(mutant);
-    ret_catch->test = search->test != NULL ? search->test : mutant_catchers_test(mutant);
-    if (ret_catch->test != NULL)
-        try_test(mutant, ret_catch);
+    catch->test = search->test != NULL ? search->test : mutant_catchers_test(mutant);
+    if (catch->test != NULL)
+        try_test(mutant, catches);
     else
-        try_seeds(search, ret_catch);
+        try_seeds(search, catch);
     mutant_switch(REPLICA_MUTANT_NONE);
-    ret_catch->seconds = clock_real_s() - began_s;
+    catch->seconds = clock_real_s() - began_s;
 }

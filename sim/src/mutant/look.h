@@ -26,7 +26,8 @@ struct mutant_catch {
 void mutant_look_name(enum replica_mutant mutant, char ret_name[MUTANT_NAME_MAX]);
 const char *mutant_look_safeguard(enum replica_mutant mutant);
 
+/* Fills catches[mutant]. The other entries are those of earlier calls, or zero. */
 void mutant_look(enum replica_mutant mutant, const struct mutant_search *search,
-                 struct mutant_catch *ret_catch);
+                 struct mutant_catch catches[REPLICA_MUTANT_N]);
 
 #endif

@@ -48,12 +48,12 @@ static const char *describe_verdict(int mutant, const struct mutant_catch *catch
 
 static void look_at(struct mutants *mutants, int mutant)
 {
-    struct mutant_catch *catch = &mutants->catches[mutant];
+    const struct mutant_catch *catch = &mutants->catches[mutant];
     char name[MUTANT_NAME_MAX], how[128];
     mutant_look_name((enum replica_mutant)mutant, name);
     if (mutants->only != NULL && strcmp(mutants->only, name) != 0)
         return;
-    mutant_look((enum replica_mutant)mutant, &mutants->search, catch);
+    mutant_look((enum replica_mutant)mutant, &mutants->search, mutants->catches);
     mutants->looked_for[mutant] = true;
     mutants->n++;
     mutants->missed += !catch->caught;

@@ -89,6 +89,23 @@ class Tokens(Growing):
         for machine in self.first, cache:
             self.assertEqual(machine.json("remora status")["stale_tokens"], 0)
 
+    def test_a_cache_without_its_store_is_told_that_its_token_may_be_outdated(self) -> None:
+        cache = self.add("cache")
+        data = cache.json(self.invite(self.first))["data"]
+        cache.sh(f"remora down; rm -r {data}")
+        self.first.sh("remora down")
+        self.network.renumber(self.network.hosts["first"])
+        self.first.sh("remora up")
+
+        self.assertEqual(advice(cache.sh("remora up"), "has a new address"), "remora invite")
+        self.assertEqual(advice(cache.sh("remora status", check=1), "has a new address"), "remora invite")
+
+        # With another machine id, it is a copy of that cache, and has the same token.
+        cache.sh("remora down")
+        cache.set_id("f")
+        self.assertEqual(advice(cache.sh("remora up --timeout 0.5", check=3), "has a new address"), "remora invite")
+        cache.sh(f"{self.invite(self.first)}; remora ls v")
+
     @needs_0_5
     def test_the_options_and_the_token_of_release_0_5_keep_working(self) -> None:
         cache = self.add("cache")

@@ -11,7 +11,7 @@ from . import advice
 from .fleet import SCALED, Fleet, invitation
 from .job import RUN_AUTO, Job
 from .ledger import Ledger
-from .machine import ADA, ROOT, Machine, User, renew_machine_id
+from .machine import ADA, ROOT, Machine, Result, User, renew_machine_id
 from .oracle import Oracle
 
 
@@ -45,9 +45,18 @@ class Operation:
             advice.stop_node(machine)
         machine.power_off()
 
+    def attempt_up(self, machine: Machine, user: User | None = None) -> Result:
+        """A cache with a new store has only its token, whose address an earlier operation may have changed."""
+        result = machine.attempt("remora up", user)
+        if not advice.find(result.output, "new address"):
+            return result
+
+        advice.follow(self.fleet, machine, result.output, "new address", user)
+        return machine.attempt("remora up", user)
+
     def start_node(self, machine: Machine, case: str, user: User | None = None) -> None:
         """Runs `remora up` as the README says, and follows the advice for this case if it refuses."""
-        result = machine.attempt("remora up", user)
+        result = self.attempt_up(machine, user)
         if result.code != 0:
             advice.follow(self.fleet, machine, result.output, case, user)
 
@@ -89,7 +98,7 @@ class Operation:
         self.machine.boot()
 
         # A cache may join as a new node, and only offer the way back.
-        result = self.machine.attempt("remora up")
+        result = self.attempt_up(self.machine)
         takes_offer = self.draw.random() < 0.5
         if result.code != 0 or (takes_offer and advice.find(result.output, "renamed")):
             advice.follow(self.fleet, self.machine, result.output, "renamed")
@@ -99,7 +108,7 @@ class Operation:
         self.switch_off(self.machine)
         self.machine.boot()
         with self.machine.without_data_disk():
-            result = self.machine.attempt("remora up")
+            result = self.attempt_up(self.machine)
             if result.code == 0:
                 self.train(self.machine)
                 advice.stop_node(self.machine)

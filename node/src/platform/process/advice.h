@@ -12,6 +12,8 @@
     "if it is gone or has a new address, run `remora invite` on a storage node, and the line that it "       \
     "prints here"
 #define NODE_ADVICE_SILENT_PEER "start that node, or open its ports; " NODE_ADVICE_NEW_ADDRESS
+/* A cache with a wiped disk knows only the addresses of its token, which may be outdated. */
+#define NODE_ADVICE_UNJOINED_CACHE "this cache needs a storage node. Start one; " NODE_ADVICE_NEW_ADDRESS
 
 struct node_advice {
     char text[NODE_ADVICE_SIZE];

@@ -1,6 +1,7 @@
 #include "tools/cli/background/ready.h"
 
 #include "client/clock.h"
+#include "platform/process/advice.h"
 #include "tools/cli/background/process.h"
 
 #include <assert.h>
@@ -109,6 +110,8 @@ static int explain_no_cluster(struct cli *cli, const struct background_wait *wai
                                   "TOKEN` on any machine of the cluster prints a new token");
         cli_fail(CLI_UNAVAILABLE, "if it is running, open its ports for this machine, or give it the address "
                                   "that this machine needs, with `remora invite --advertise HOST` there");
+    } else {
+        cli_fail(CLI_UNAVAILABLE, "otherwise, " NODE_ADVICE_SILENT_PEER);
     }
     return CLI_UNAVAILABLE;
 }

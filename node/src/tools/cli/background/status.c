@@ -1,6 +1,7 @@
 /* remora status */
 #include "client/client.h"
 #include "client/socket_path.h"
+#include "platform/process/advice.h"
 #include "replica/plural.h"
 #include "tools/cli/background/beneath.h"
 #include "tools/cli/background/commands.h"
@@ -148,6 +149,12 @@ static int explain_absence(const char *socket, pid_t background, const char *log
     return code;
 }
 
+static bool is_unjoined_cache(const struct background_state *state, const struct background_summary *summary)
+{
+    return summary->is_managed && !cli_value_has(summary->info, "cluster") &&
+           background_options_are_of_cache(&state->remembered);
+}
+
 static int show_status(struct cli *cli, const struct background_state *state)
 {
     const struct background_path log = background_state_log(state);
@@ -173,6 +180,8 @@ static int show_status(struct cli *cli, const struct background_state *state)
         background_tokens_check(cli, state, &summary);
     if (code == 0)
         background_beneath_add(&summary);
+    if (code == 0 && is_unjoined_cache(state, &summary))
+        background_summary_add(&summary.problems, NODE_ADVICE_UNJOINED_CACHE);
     if (own_log != NULL)
         background_summary_add_unmounted(&summary.problems, &state->remembered, summary.mounts);
 

@@ -2,6 +2,7 @@
 #include "client/client.h"
 #include "client/socket_path.h"
 #include "platform/config/config.h"
+#include "platform/process/advice.h"
 #include "platform/process/file_system.h"
 #include "platform/process/quote.h"
 #include "tools/cli/background/commands.h"
@@ -92,6 +93,10 @@ static void tell_result(const struct up *up, enum background_action action, cons
 
     if (waiting[0] != '\0')
         cli_warn("the node is not ready yet: %s", waiting);
+
+    /* The node keeps running, because its cluster may just be booting too. */
+    if (!cli_value_has(info, "cluster") && background_options_are_of_cache(&up->options))
+        cli_warn(NODE_ADVICE_UNJOINED_CACHE);
     if (log != NULL)
         warn_of_unmounted(up, log);
     if (log != NULL && (action != BACKGROUND_STARTED || up->state.is_service))

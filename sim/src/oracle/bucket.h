@@ -81,6 +81,10 @@ void oracle_bucket_point_written(struct world_bucket *bucket, const char *addres
 
 /* entry: the volume in the registry of some node. */
 void oracle_bucket_erase_look(struct place place, const struct gossip_volume *entry);
+/* Whether that point has arrived after the erasure of its volume had deleted all points. The erasure may then
+ * delete its parts and its data, or have done so. */
+bool oracle_bucket_erase_excuses(const struct world_bucket *bucket, const char *address,
+                                 const struct bucket_key *point);
 /* Once all faults are over. */
 void oracle_bucket_erase_end(struct place place);
 

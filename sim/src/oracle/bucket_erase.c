@@ -60,6 +60,24 @@ void oracle_bucket_erase_look(struct place place, const struct gossip_volume *en
     doom_objects(place.world->options.bucket, data);
 }
 
+/* Nothing in the bucket marks an erasure, so it cannot fence a delayed PUT, or voters with an outdated registry. */
+bool oracle_bucket_erase_excuses(const struct world_bucket *bucket, const char *address,
+                                 const struct bucket_key *point)
+{
+    for (size_t i = 0; i < bucket->worlds_n; i++) {
+        struct world *world = bucket->worlds[i];
+
+        for (size_t at = 0; at < world->oracle->volumes_n; at++) {
+            const struct data_watched *data = &world->oracle->volumes[at].data;
+            const bool is_late = data->has_erased_points && point->epoch <= data->bucket.epoch &&
+                                 strcmp(data->bucket.address, address) == 0;
+            if (oracle_excuse(world, WORLD_EXCUSE_BUCKET_POINT_AFTER_ERASURE, is_late))
+                return true;
+        }
+    }
+    return false;
+}
+
 /* The end */
 
 static const struct gossip_volume *find_entry(struct place place, size_t node)

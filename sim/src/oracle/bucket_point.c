@@ -385,31 +385,13 @@ static void check_commits(struct world_bucket *bucket, const char *address, cons
     compare_with_ledger(place, imported->volume, &imported->point.archive.stamp, &imported->point.vector);
 }
 
-/* A delayed PUT can deliver a point after an erasure has deleted its parts. The point then stays, and a recovery
- * from it fails, as it does from an empty prefix. */
-static bool has_erased_parts(const struct world_bucket *bucket, const char *address, const char *path)
-{
-    const struct replica_buffer *bytes = &objects_find(bucket, path)->body->bytes;
-    struct bucket_point point;
-
-    if (bucket_record_read_point(bytes->data, bytes->size, &point) != 0)
-        return false;
-
-    const struct place place = find_volume(bucket, &point.archive.volume);
-    const bool is_erasing = place.world != NULL && place_watched(place)->data.is_erasing;
-    const bool is_whole = has_all_parts(bucket, address, &point);
-
-    bucket_record_close_point(&point);
-    return is_erasing && !is_whole;
-}
-
 void oracle_bucket_point_written(struct world_bucket *bucket, const char *address, const char *path)
 {
     struct bucket_key key;
     if (bucket->is_tampered ||
         strcmp(oracle_bucket_point_newest(bucket, address, &key)->public.path, path) != 0)
         return;
-    if (has_erased_parts(bucket, address, path))
+    if (oracle_bucket_erase_excuses(bucket, address, &key))
         return;
 
     check_commits(bucket, address, "when it is written");

@@ -166,15 +166,33 @@ static bool may_erase(struct world_bucket *bucket, const struct name *name)
         }
     if (name->is_record && name->record.kind == BUCKET_KEY_POINT)
         return name->record.epoch <= erased_epoch;
-    return erased_epoch > kept_epoch && oracle_bucket_point_newest(bucket, name->address, &newest) == NULL;
+    if (erased_epoch <= kept_epoch)
+        return false;
+    return oracle_bucket_point_newest(bucket, name->address, &newest) == NULL ||
+           oracle_bucket_erase_excuses(bucket, name->address, &newest);
+}
+
+static void note_erased_points(struct place place, const void *context)
+{
+    struct data_watched *data = &place_watched(place)->data;
+    (void)context;
+
+    data->has_erased_points = data->is_erasing;
 }
 
 void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size)
 {
     const struct name name = split_path(path, address_size);
     struct bucket_key newest;
-    if (bucket->is_tampered || may_erase(bucket, &name))
+    if (bucket->is_tampered)
         return;
+
+    if (may_erase(bucket, &name)) {
+        if (oracle_bucket_point_newest(bucket, name.address, &newest) == NULL)
+            each_volume(bucket, name.address, note_erased_points, NULL);
+        return;
+    }
+
     if (name.is_data) {
         mark_all(bucket, WORLD_MARK_BUCKET_DELETED);
         if (hash_table_get(&bucket->oracle->announced, &name.object) == NULL)

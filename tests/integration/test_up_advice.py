@@ -47,7 +47,7 @@ class Tokens(Growing):
 
         self.first.power_off()
         cache = self.add("cache")
-        command = advice(cache.sh(f"remora up --join {issued['token']} --timeout 0.5", check=3), "is gone")
+        command = advice(cache.sh(f"remora up --join {issued['token']}", check=3), "is gone")
         cache.sh(f"remora up --join {renewed['token']} {PATIENT}; remora ls v")
         self.assertEqual(second.json(command.replace("TOKEN", issued["token"]))["id"], issued["id"])
 
@@ -103,7 +103,7 @@ class Tokens(Growing):
         # With another machine id, it is a copy of that cache, and has the same token.
         cache.sh("remora down")
         cache.set_id("f")
-        self.assertEqual(advice(cache.sh("remora up --timeout 0.5", check=3), "has a new address"), "remora invite")
+        self.assertEqual(advice(cache.sh("remora up", check=3), "has a new address"), "remora invite")
         cache.sh(f"{self.invite(self.first)}; remora ls v")
 
     @needs_0_5
@@ -128,7 +128,7 @@ class Booting(Growing):
         token = self.first.json("remora invite")["token"]
         cache = self.add("cache")
         self.first.sh("remora down")
-        self.assertIn("--timeout", cache.sh(f"remora up --join {token} --timeout 0.5", check=3))
+        self.assertIn("--timeout", cache.sh(f"remora up --join {token}", check=3))
         self.assertIn(f"`remora up --join {cache.sh('ls $PWD/.local/state/remora/*/token-*').strip()}`",
                       cache.sh("remora status", check=3))
 

@@ -1,0 +1,87 @@
+"""A cache whose store is on a disk of its own. It needs a mount namespace that no other test uses."""
+import contextlib
+import ctypes
+import fcntl
+import os
+import pathlib
+import signal
+import struct
+import subprocess
+import uuid
+
+import remora
+
+PR_SET_CHILD_SUBREAPER = 36
+FS_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
+BOOT_ID = "/proc/sys/kernel/random/boot_id"
+DISK_SIZE = 2 << 30  # The image is sparse.
+
+
+class Machine:
+    def __init__(self, cluster):
+        top = pathlib.Path(cluster.directory)
+        self.disk, self.image, self.boot_id = top / "disk", top / "disk.image", top / "boot_id"
+        self.node = cluster.add("cache", "--background-commit", "1", "--keep-mounts", "--mount-timeout", "600")
+        self.node.data = f"{self.disk}/store"
+
+    def __enter__(self):
+        # A keeper outlives its node. It then becomes a child of this process, which can find and end it.
+        ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
+
+        # A node tells a power failure from a crash by the boot id.
+        self.boot_id.touch()
+        subprocess.run(["mount", "--bind", self.boot_id, BOOT_ID], check=True)
+
+        self.disk.mkdir()
+        with open(self.image, "wb") as image:
+            image.truncate(DISK_SIZE)
+        subprocess.run(["mkfs.ext4", "-qF", "-E", "lazy_journal_init=1", self.image], check=True)
+        self.boot()
+        return self
+
+    def __exit__(self, *_):
+        self.cut_power()
+        self.release_disk()
+        subprocess.run(["umount", BOOT_ID], check=True)
+
+    def boot(self):
+        self.boot_id.write_text(f"{uuid.uuid4()}\n")
+        subprocess.run(["mount", "-o", "loop,noinit_itable", self.image, self.disk], check=True)
+        self.node.start().wait_cluster()
+
+    def crash_node(self):
+        self.node.kill()
+        self.node.start().wait_cluster()
+
+    def restart_node(self):
+        assert self.node.stop() == 0, self.node.tail()
+        self.node.start().wait_cluster()
+
+    def cut_power(self):
+        """The file system drops all that it has not written to the disk, including the end of its journal."""
+        disk = os.open(self.disk, os.O_RDONLY)
+        fcntl.ioctl(disk, FS_IOC_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
+        self.node.kill()
+        os.close(disk)
+
+        self._end_keepers()
+        remora.unmount_below(self.node.directory)
+
+    def release_disk(self):
+        """All programs must have ended, because the namespace of a `remora run` has a copy of the disk's mount."""
+        def is_released():
+            self._end_keepers()
+            if f" {self.disk} " in pathlib.Path("/proc/self/mounts").read_text():
+                subprocess.run(["umount", self.disk], capture_output=True, check=False)
+            return not subprocess.check_output(["losetup", "--associated", self.image])
+
+        remora.wait_for("the disk stays busy", is_released)
+
+    @staticmethod
+    def _end_keepers():
+        for children in pathlib.Path("/proc/self/task").glob("*/children"):
+            for pid in map(int, children.read_text().split()):
+                with contextlib.suppress(FileNotFoundError):
+                    if pathlib.Path(f"/proc/{pid}/comm").read_text() == "remora-keeper\n":
+                        os.kill(pid, signal.SIGKILL)
+                        os.waitpid(pid, 0)

@@ -17,8 +17,7 @@ QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-
 OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pandas python3-yaml
     python3-zmq pyflakes3 mypy libfaketime groff-base systemd-container adduser e2fsprogs nginx-light openssl chromium chromium-driver
     python3-selenium python3-pip debian-archive-keyring iproute2 nftables"
-PREVIOUS_RELEASE=065e0653 # 0.4
-LAST_RELEASE=e1f30c3b     # 0.5
+LAST_RELEASE=b083bcbf # 0.6
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
 log=build/tests.log # the output of all tests of this run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
@@ -55,14 +54,8 @@ check() {
         sed -n 's|^ *Test *#[0-9]*: \(.*\)|0/0 Test: \1\nskipped: sh tests/run.sh full|p' >>$log
 }
 
-use_last_release() {
-    REMORA_0_5=${REMORA_0_5:-$(sh tests/older.sh $LAST_RELEASE)}
-    export REMORA_0_5
-}
-
 use_previous_release() {
-    use_last_release
-    REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh $PREVIOUS_RELEASE)}
+    REMORA_PREVIOUS=${REMORA_PREVIOUS:-$(sh tests/older.sh $LAST_RELEASE)}
     export REMORA_PREVIOUS
 }
 
@@ -84,7 +77,7 @@ run_part() {
         { [ $full = yes ] || git diff --name-only --diff-filter=d $LAST_RELEASE -- '*.c'; } | xargs sh tests/lint.sh
         ;;
     release)
-        use_last_release
+        use_previous_release
         build release
         build_ahead asan short
         if [ $full = yes ]; then
@@ -110,7 +103,7 @@ run_part() {
         cat build/release/Testing/Temporary/LastTest.log >>$log
         ;;
     differential)
-        use_last_release
+        use_previous_release
         export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15 REMORA_TEST_SEED="$REMORA_SEED"
         check release -L differential
         export REMORA_TEST_LONG=1 REMORA_PODS=200

@@ -5,14 +5,33 @@ import subprocess
 import unittest
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
-needs_previous = unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh gate older")
+# The nodes of these releases are refused, but their stores, buckets and commands must still work.
+REFUSED = {name: os.environ.get(f"REMORA_{name.replace('.', '_')}") for name in ("0.2", "0.3", "0.4", "0.5")}
 
-RELEASE_0_5 = os.environ.get("REMORA_0_5")
-needs_0_5 = unittest.skipIf(RELEASE_0_5 is None, "needs the release 0.5: sh tests/run.sh release")
 
-# The nodes of these releases are refused.
-RELEASE_0_2, RELEASE_0_3 = os.environ.get("REMORA_0_2"), os.environ.get("REMORA_0_3")
-needs_refused = unittest.skipIf(None in (RELEASE_0_2, RELEASE_0_3), "needs the releases 0.2 and 0.3: sh tests/run.sh full older")
+def needs(programs, reason):
+    """Returns a decorator for the cases or classes that run these programs."""
+    def decorate(test):
+        test.runs_earlier_release = True
+        return unittest.skipIf(None in programs, reason)(test)
+
+    return decorate
+
+
+needs_previous = needs([PREVIOUS], "needs the previous release: sh tests/run.sh release")
+needs_refused = needs(REFUSED.values(), "needs the releases 0.2 to 0.5: sh tests/run.sh gate older")
+
+
+def name_older_cases(cases):
+    names = unittest.TestLoader().getTestCaseNames(cases)
+    if getattr(cases, "runs_earlier_release", False):
+        return names
+    return [name for name in names if getattr(getattr(cases, name), "runs_earlier_release", False)]
+
+
+# The gate's part `older` leaves the other cases of a file to the other parts.
+if "REMORA_ONLY_OLDER" in os.environ:
+    unittest.defaultTestLoader.getTestCaseNames = name_older_cases
 
 
 def restart(node, program):

@@ -1,6 +1,5 @@
 """What differs between S3 and the buckets of Google Cloud and Azure: who may do what, checksums, listings, exports and errors."""
 # Labels: gate
-import contextlib
 import json
 import os
 import tempfile
@@ -16,7 +15,6 @@ import clouds
 import google_cloud
 import google_writes
 import http_servers
-import releases
 import remora
 from bucket_cluster import BucketCluster
 
@@ -72,21 +70,6 @@ class Rules:
         """The requests with file data that have passed the proxy."""
         return [request for request in self.proxy.requests
                 if request.method == "PUT" and "v/data/" in urllib.parse.unquote(request.target)]
-
-    @releases.needs_0_5
-    def test_0_5_calls_the_store_of_every_node_too_new_even_after_the_volume_is_deleted(self):
-        cluster = self.cluster()
-        cache = cluster.add_cache("cache")
-        cluster.create("v")
-        cache.cli("ls", "v")
-        cluster[1].cli("volume", "delete", "v", "--yes")
-
-        for node in cache, cluster[1]:
-            self.assertEqual(node.stop(), 0)
-            node.program = releases.RELEASE_0_5
-            self.assertEqual(node.start(wait=False).process.wait(remora.READY_S), 1)
-            self.assertIn("was written by a newer version (format 8", node.tail())
-            self.assertNotIn("damaged", node.tail())
 
     def test_a_damaged_upload_is_refused_and_repeated(self):
         cluster = self.cluster(endpoint=self.proxy.url)
@@ -289,60 +272,6 @@ class AzureIdentity(unittest.TestCase):
         self.assertEqual(result.returncode, 0, result.stderr)
         self.assertEqual(result.stdout.count(b"Storage Blob Delegator"), 2)
         self.assertEqual(sum(request.method == "POST" for request in mock.requests), 1)
-
-
-@releases.needs_0_5
-class OlderNodes(unittest.TestCase):
-    def setUp(self):
-        self.server = self.enterContext(cloud_buckets.Google())
-        self.cluster = self.enterContext(BucketCluster(1, SMALL, self.server))
-
-    def add_older(self, name, *arguments):
-        node = self.cluster.add(name, *arguments)
-        node.program, node.environment = releases.RELEASE_0_5, self.server.variables()
-        node.start().wait_cluster()
-        return node
-
-    def test_an_older_cache_is_told_to_upgrade_and_keeps_its_other_volumes(self):
-        voter, older = self.cluster[1], self.add_older("older")
-        for name in "plain", "later":
-            voter.cli("volume", "create", name)
-            older.cli("put", name, "-", "a", input=b"1")
-        self.cluster.create("v")
-        voter.cli("volume", "bucket", "later", f"{self.server.root}/later", "--wait")
-
-        for name in "v", "later":
-            remora.wait_for(lambda: older.cli("ls", name, check=None), lambda: b"upgrade older" in older.cli("ls", name, check=None).stderr)
-        older.cli("put", "plain", "-", "b", input=b"2")
-
-        releases.restart(older, remora.REMORA)
-        remora.wait_for("the upgraded cache reads", lambda: older.cli("cat", "later", "a", check=None).stdout == b"1")
-
-    def test_an_older_voter_prevents_the_bucket(self):
-        self.add_older("older", "--vote")
-        self.cluster.add_voter("newer")
-        voter = self.cluster[1]
-        voter.cli("volume", "create", "v", "--voters", "3")
-        remora.wait_for("three voters", lambda: len(json.loads(voter.cli("volume", "info", "v", "--json").stdout)["voters"]) == 3)
-        self.assertIn(b"upgrade older first", voter.cli("volume", "bucket", "v", f"{self.server.root}/v", check=2).stderr)
-
-    def test_a_store_is_too_new_for_a_rollback_only_after_such_a_volume(self):
-        node = self.cluster[1]
-        node.cli("volume", "create", "plain")
-        releases.restart(node, releases.RELEASE_0_5)
-        releases.restart(node, remora.REMORA)
-        self.cluster.create("v")
-        self.assertEqual(node.stop(), 0)
-
-        node.program = releases.RELEASE_0_5
-        with contextlib.suppress(AssertionError):
-            node.start()
-        self.assertIn("was written by a newer version", node.tail())
-        self.assertNotIn("damaged", node.tail())
-
-        node.program = remora.REMORA
-        node.start().wait_cluster()
-        node.cli("put", "v", "-", "a", input=DATA)
 
 
 if __name__ == "__main__":

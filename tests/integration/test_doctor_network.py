@@ -7,7 +7,6 @@ import unittest
 import doctors
 import networks
 import remora
-from releases import PREVIOUS, needs_previous
 
 CONTROL, DATA, BULK = networks.PORTS
 
@@ -187,24 +186,6 @@ class Disks(NetworkTest):
 
             # Whether the loop has had to write meanwhile is a matter of chance.
             doctors.wait_for(self.n1, "wrong stores: the disk of n3 hangs|warning peers: .* n3: its disk may")
-
-
-@needs_previous
-class PreviousRelease(NetworkTest):
-    def test_its_voters_are_tested_as_far_as_they_allow(self) -> None:
-        founders = self.network.founders(3)
-        for node in founders:
-            node.program = PREVIOUS
-        networks.start(founders)
-        (cache,) = networks.start([self.cache()])
-
-        self.assertIn("once the peers have been upgraded", str(doctors.wait_until_healthy(cache)))
-        self.assertNotIn("was refused", founders[0].tail(1 << 20))
-
-        with self.network.drop_port(cache.host, CONTROL):
-            doctors.wait_for(cache, "wrong address: .* cannot connect back to tcp://cache:7410")
-        with self.network.mtu_hole(cache.host):
-            doctors.wait_for(cache, "wrong links: there is an MTU hole .* lower the MTU of this machine")
 
 
 if __name__ == "__main__":

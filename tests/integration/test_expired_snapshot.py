@@ -7,7 +7,7 @@ import unittest
 
 from file_calls import read
 from mounting import FUSE, mounted
-from releases import RELEASE_0_5, restart
+from releases import PREVIOUS, restart
 from remora import SLOW, Cluster, wait_for
 
 SIZE = 2 << 20
@@ -54,8 +54,8 @@ class ExpiredSnapshot(unittest.TestCase):
     def test_the_voters_of_both_releases_keep_what_mounts_show(self):
         stack = self.enterContext(contextlib.ExitStack())
         scenes = [Scene(stack, None)]
-        if RELEASE_0_5 is not None:
-            scenes.append(Scene(stack, RELEASE_0_5))
+        if PREVIOUS is not None:
+            scenes.append(Scene(stack, PREVIOUS))
 
         # The version that no mount shows goes, and the two that they show stay with the current one.
         for scene in scenes:
@@ -63,8 +63,8 @@ class ExpiredSnapshot(unittest.TestCase):
             self.assertEqual(scene.voter.cli("log", "v", "d/model").stdout.count(b"\n"), 1)
 
         # A rollback keeps the stored leases.
-        if RELEASE_0_5 is not None:
-            restart(scenes[0].voter, RELEASE_0_5)
+        if PREVIOUS is not None:
+            restart(scenes[0].voter, PREVIOUS)
 
         for scene in scenes:
             self.assertEqual(scene.stored_files(), 3)

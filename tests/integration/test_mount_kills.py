@@ -9,7 +9,7 @@ import unittest
 import remora
 from mounting import FUSE
 from preemptions import crash
-from releases import RELEASE_0_5, needs_0_5
+from releases import PREVIOUS, needs_previous
 from remora import wait_for
 from saving import GOOD, HALF, REST, Mounted
 
@@ -247,11 +247,11 @@ class Run(Saving):
         self.assertEqual((done.returncode, self.published("out")), (0, b"\0half"))
 
 
-@needs_0_5
+@needs_previous
 class Upgrade(Saving):
-    def test_saves_that_began_on_0_5_stay_protected(self) -> None:
+    def test_saves_that_began_on_the_previous_release_stay_protected(self) -> None:
         self.commit_good("model")
-        self.use_release(RELEASE_0_5)
+        self.use_release(PREVIOUS)
         writer = self.begin_save("model", "new")
 
         self.use_release(remora.REMORA)
@@ -261,7 +261,7 @@ class Upgrade(Saving):
         self.tick()
         self.assertEqual((self.published("model"), self.published("new")), (GOOD, None))
 
-    def test_0_5_opens_a_view_with_abandoned_files_and_sets_them_aside(self) -> None:
+    def test_the_previous_release_opens_a_view_with_abandoned_files_and_sets_them_aside(self) -> None:
         self.commit_good("model", "ck-1")
         writer = self.begin_save("model")
         os.unlink(f"{self.top}/ck-1")
@@ -270,7 +270,7 @@ class Upgrade(Saving):
 
         crash(self.node)
         remora.unmount_below(self.node.directory)
-        self.node.program = RELEASE_0_5
+        self.node.program = PREVIOUS
         self.node.start()
         self.wait_aside("model")
         self.assertEqual(self.published("model"), GOOD)

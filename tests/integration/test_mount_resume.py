@@ -18,7 +18,7 @@ import unittest
 from file_calls import RENAME_EXCHANGE, read, renameat2, write
 from mountd import descriptors_of, unmount_below
 from mounting import FUSE, mounted
-from releases import PREVIOUS, RELEASE_0_2, RELEASE_0_3, needs_previous
+from releases import PREVIOUS, REFUSED, needs_previous
 from remora import READY_S, REMORA, Alone, ApiError, Cluster, Node, free_ports, scratch, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
 
@@ -356,7 +356,7 @@ class Displaced(ServiceTest):
 @needs_previous
 class Upgrade(ServiceTest):
     def test_files_and_locks_survive_an_upgrade_and_later_restarts(self):
-        for earlier, stop in itertools.product(filter(None, (RELEASE_0_2, RELEASE_0_3, PREVIOUS)), STOPS):
+        for earlier, stop in itertools.product(filter(None, (*REFUSED.values(), PREVIOUS)), STOPS):
             installed = f"{self.enterContext(scratch())}/remora"
             os.symlink(earlier, installed)
             self.begin("--commit", "manual", program=installed)

@@ -11,7 +11,7 @@ import unittest
 import machines
 from mountd import OPEN_FUSE, USER, as_user, install_programs, owned_directory, unmount_below, unprivileged_node
 from mounting import FUSE
-from releases import RELEASE_0_5, needs_0_5
+from releases import PREVIOUS, needs_previous
 from remora import Alone, Node, free_ports, scratch, wait_for
 
 MODE = 0o2775  # with a bit that the seal must leave alone, and one that it must bring back
@@ -185,7 +185,7 @@ class Seals(unittest.TestCase):
             wait_for(node.tail, lambda: is_mounted(node, path))
             self.assertIn(f"beneath the mount point {path}".encode(), node.cli("status", check=1).stdout)
 
-    @needs_0_5
+    @needs_previous
     @unittest.skipUnless(shutil.which("fusermount3"), "needs fusermount3")
     def test_the_last_release_makes_the_mounts_again(self):
         def roll_back(node, start):
@@ -195,7 +195,7 @@ class Seals(unittest.TestCase):
 
             os.mkdir(f"{node.directory}/old")
             for name in "remora", "remora-node":  # where every user can run them
-                shutil.copy(os.path.join(os.path.dirname(RELEASE_0_5), name), f"{node.directory}/old")
+                shutil.copy(os.path.join(os.path.dirname(PREVIOUS), name), f"{node.directory}/old")
             node.program = f"{node.directory}/old/remora"
             start()
             wait_for(node.tail, lambda: is_mounted(node, path))

@@ -8,7 +8,7 @@ import sys
 import unittest
 
 from mounting import FUSE, KERNEL
-from releases import PREVIOUS, needs_previous
+from releases import REFUSED, needs_refused
 from remora import READY_S, REMORA, scale, scratch, wait_for
 from restarts import ServiceTest
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
@@ -116,11 +116,11 @@ while size < {len(line) * (rounds + 1)}:
 
 
 class Upgrade(ServiceTest):
-    @needs_previous
-    def test_a_descriptor_that_appends_can_be_mapped_in_a_mount_of_the_previous_release(self) -> None:
+    @needs_refused
+    def test_a_descriptor_that_appends_can_be_mapped_in_a_mount_of_0_4(self) -> None:
         """That release has not allowed the kernel to map descriptors which bypass its cache."""
         installed = f"{self.enterContext(scratch())}/remora"
-        os.symlink(PREVIOUS, installed)
+        os.symlink(REFUSED["0.4"], installed)
         self.begin("--shared", program=installed)
         os.unlink(installed)
         os.symlink(REMORA, installed)

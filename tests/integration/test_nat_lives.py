@@ -1,11 +1,9 @@
 """Nodes that cannot be dialled: deaths, copied stores, storage nodes, and the previous release."""
 # Labels: gate
-import os
 import shutil
 import unittest
 
 import networks
-import releases
 import remora
 from dials_only import NOTICE_S, state, status, wait_dials_only
 
@@ -57,35 +55,6 @@ class Lives(unittest.TestCase):
             self.assertEqual(seated, {voter.name for voter in voters})
 
         wait_dials_only(voters + [closed], set())
-
-    @releases.needs_previous
-    def test_an_older_cache_does_not_know_it(self) -> None:
-        voters = self.network.voters(3)
-        older = self.network.node(self.network.host("older"))
-        older.program = releases.PREVIOUS
-        hidden = self.network.node(self.network.site().host("hidden"))
-        networks.start([older, hidden])
-        wait_dials_only(voters, {"hidden"})
-        remora.wait_for("its departure", lambda: state(older, "hidden") in (None, "left"), NOTICE_S)
-
-        data = os.urandom(4 * MIB)
-        hidden.cli("volume", "create", "v")
-        hidden.cli("put", "v", "-", "/f", input=data)
-        releases.assert_files([older], "v", {"/f": data})
-        self.assertEqual({state(voter, "hidden") for voter in voters}, {"alive"})
-
-    @releases.needs_previous
-    def test_it_names_the_voters_that_need_an_upgrade(self) -> None:
-        voters = self.network.founders(3)
-        for voter in voters:
-            voter.program = releases.PREVIOUS
-        networks.start(voters)
-        hidden = self.network.node(self.network.site().host("hidden")).start()
-        remora.wait_for("the advice", lambda: "upgrade the voters" in status(hidden)["waiting"])
-
-        for voter in voters[:2]:
-            releases.restart(voter, remora.REMORA)
-        remora.wait_for("the last one's name", lambda: status(hidden)["upgrade_needed"] == "n3", NOTICE_S)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Nodes older than 0.4 are refused. Their stores and buckets still open, and their programs still work as clients."""
+"""Nodes older than 0.6 are refused. Their stores and buckets still open, and their programs still work as clients."""
 import os
 import unittest
 
@@ -6,9 +6,9 @@ import bucket_cluster
 import buckets
 import remora
 from purges import MIB, found, put, wait_complete
-from releases import RELEASE_0_2, RELEASE_0_3, assert_files, needs_refused, restart, work_as_client
+from releases import REFUSED, assert_files, needs_refused, restart, work_as_client
 
-PATH = "upgrade that node to Remora 0.4 first"
+PATH = "upgrade that node to Remora 0.6 first"
 
 
 def doctor(node):
@@ -16,17 +16,17 @@ def doctor(node):
 
 
 class Refusal(unittest.TestCase):
-    """The old nodes are this program, but announce only the features of 0.3."""
+    """The old nodes are this program, but announce only the features of 0.5."""
 
     def make_old(self, node):
-        node.program, node.environment = os.environ["REMORA_NEXT"], {"REMORA_FEATURES": str(0x1FF)}
+        node.program, node.environment = os.environ["REMORA_NEXT"], {"REMORA_FEATURES": str(0x3FFFF)}
 
     def expect_refused(self, node, old):
         problem = rf"node {old.name} runs Remora [\d.]+, which is too old"
         remora.wait_for(node.tail, lambda: f"peer_outdated name={old.name} " in node.tail(1 << 20))
         self.assertRegex(node.tail(1 << 20), f"{problem}.*{PATH}")
         self.assertRegex(doctor(node), rf"WRONG +version +{problem}(.|\n)*{PATH}")
-        remora.wait_for(old.tail, lambda: "refuses this node: its release is too old; upgrade it to Remora 0.4 first" in old.tail(1 << 20))
+        remora.wait_for(old.tail, lambda: "refuses this node: its release is too old; upgrade it to Remora 0.6 first" in old.tail(1 << 20))
 
     def test_an_old_cache_is_named_and_gets_nothing_until_its_upgrade(self):
         with remora.Cluster(1) as cluster:
@@ -72,16 +72,22 @@ class Refusal(unittest.TestCase):
 @needs_refused
 class RefusalOfTheRelease(Refusal):
     def make_old(self, node):
-        node.program = RELEASE_0_3
+        node.program = REFUSED["0.5"]
 
 
 @needs_refused
 class Leftovers(unittest.TestCase):
     def test_the_stores_and_the_bucket_of_0_2_open(self):
-        self.check_stores_and_bucket(RELEASE_0_2)
+        self.check_stores_and_bucket(REFUSED["0.2"])
 
     def test_the_stores_and_the_bucket_of_0_3_open(self):
-        self.check_stores_and_bucket(RELEASE_0_3)
+        self.check_stores_and_bucket(REFUSED["0.3"])
+
+    def test_the_stores_and_the_bucket_of_0_4_open(self):
+        self.check_stores_and_bucket(REFUSED["0.4"])
+
+    def test_the_stores_and_the_bucket_of_0_5_open(self):
+        self.check_stores_and_bucket(REFUSED["0.5"])
 
     def check_stores_and_bucket(self, release):
         server = self.enterContext(buckets.Minio())
@@ -113,8 +119,8 @@ class Leftovers(unittest.TestCase):
             cache.cli("tag", "v", "t", check=2)
             purge = cluster[1].cli("purge", "v", "/secret", "--force", check=4)
             self.assertIn(b"volume abandoned was not fully searched", purge.stderr)
-            self.assertEqual(b"unrecorded-readers: offline" in purge.stdout, release == RELEASE_0_2)
-            if release == RELEASE_0_2:
+            self.assertEqual(b"unrecorded-readers: offline" in purge.stdout, release == REFUSED["0.2"])
+            if release == REFUSED["0.2"]:
                 cluster[1].cli("cluster", "forget", "unrecorded-readers")
             wait_complete(cluster[1])
             self.assertEqual([path for node in cluster.nodes for path in found(node, secret)], [])
@@ -135,12 +141,12 @@ class Leftovers(unittest.TestCase):
             # A store in which no file has been appended to has nothing that format 6 lacks.
             with open(os.path.join(voter.data, "FORMAT"), "w", encoding="ascii") as file:
                 file.write("remora store 6\n")
-            restart(voter, RELEASE_0_2)
+            restart(voter, REFUSED["0.2"])
             restart(voter, remora.REMORA)
             self.assertIn(b"unrecorded-readers: offline", voter.cli("purge", "v", "/second", check=4).stdout)
 
     def test_their_commands_work_with_this_node(self):
-        for release in RELEASE_0_2, RELEASE_0_3:
+        for release in REFUSED.values():
             with remora.Alone() as node:
                 work_as_client(release, node)
 

@@ -57,11 +57,11 @@ class AbsentShare(unittest.TestCase):
         self.assertIn(b"changed", errors)
         self.assertNotIn(b"mount the share", errors)
 
-    @releases.needs_0_5
+    @releases.needs_refused
     def test_an_unchanged_listing_of_an_earlier_release_gets_a_fingerprint_once(self) -> None:
         cluster = TypedCluster(self.origin)
         node = cluster[1]
-        node.program = releases.RELEASE_0_5
+        node.program = releases.REFUSED["0.5"]
         self.enterContext(cluster)
 
         def count_commits_after_listing() -> int:

@@ -4,10 +4,8 @@ import os
 import random
 import unittest
 
-import remora
 from mounting import mounts
 from origins import TOKEN, MemoryBucket, OriginCluster
-from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import at_once
 
 MIB = 1 << 20
@@ -114,25 +112,6 @@ class Forms(Case):
         for url, cause in ("s3://arn:aws:s3:us-east-1:123456789012:accesspoint/point/p", b"alias"), ("s3://tenant:bucket/p", b"Ceph"):
             for words in ("ls", url), ("run", "-v", f"{url}:/m:ro", "true"), ("import", "v", url):
                 self.assertIn(cause, self.node.cli(*words, check=2, env=self.cluster.environment()).stderr)
-
-
-@needs_previous
-class Upgrade(Case):
-    def test_an_older_node_is_told_to_upgrade_and_keeps_its_other_volumes(self) -> None:
-        self.hub.fill_bucket("ann/new", {"a": b"1"})
-        self.hub.publish("o/old", {"d/a": b"2"})
-        self.cluster.create("new", url="hf://buckets/ann/new")
-        old = self.cluster.add("old")
-        old.program, old.environment = PREVIOUS, self.cluster.environment()
-        old.start().wait_cluster()
-
-        self.assertEqual(self.node.cli("cat", "hf://o/old/d/a").stdout, b"2")
-        self.assertEqual(self.origins("o/old"), ["hf://o/old@main"])
-        self.assertEqual(old.cli("cat", "hf://o/old/d/a").stdout, b"2")
-        self.assertIn(b"upgrade old first", old.cli("ls", "new", check=2).stderr)
-
-        restart(old, remora.REMORA)
-        remora.wait_for("the upgraded node does not read the volume", lambda: old.cli("cat", "new", "a").stdout == b"1")
 
 
 if __name__ == "__main__":

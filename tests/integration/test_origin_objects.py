@@ -6,7 +6,7 @@ import remora
 from mounting import mounted
 from origin_urls import UrlCase
 from queries import ask
-from releases import PREVIOUS, needs_previous, restart
+from releases import REFUSED, needs_refused, restart
 from shared_mounts import read
 
 MIB = 1 << 20
@@ -194,13 +194,13 @@ class Reuse(Case):
             remora.wait_for("the wrong bytes stay", lambda: read(f"{top}/bad.safetensors") == data)
 
 
-@needs_previous
+@needs_refused
 class Upgrade(Case):
     @classmethod
     def prepare(cls) -> None:
-        cls.voter.program = PREVIOUS
+        cls.voter.program = REFUSED["0.4"]
 
-    def test_a_volume_of_the_previous_release_keeps_its_cached_data_and_never_expires(self) -> None:
+    def test_a_volume_of_0_4_keeps_its_cached_data_and_never_expires(self) -> None:
         data = os.urandom(2 * MIB)
         self.put({"old/large": data, "old/small": b"12", "new/f": b"1"})
         self.cluster.hub.publish("o/old", {"w.safetensors": data})
@@ -220,13 +220,6 @@ class Upgrade(Case):
         remora.wait_for("the new volume stays", lambda: "new" not in self.volumes())
         self.assertEqual(set(self.volumes()), {"old"})
         self.set_period("")
-
-        # A new listing of the Hub has checksums.
-        self.cluster.hub.publish("o/new", {"w.safetensors": data})
-        self.voter.cli("ls", "hf://o/new")
-        old = self.cluster.add_cache("old")
-        restart(old, PREVIOUS)
-        self.assertEqual(self.job("cat w.safetensors", "hf://o/new", node=old).stdout, data)
 
 
 if __name__ == "__main__":

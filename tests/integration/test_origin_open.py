@@ -6,7 +6,6 @@ import remora
 from mounting import mounted
 from origin_urls import UrlCase
 from queries import ask
-from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import at_once, read
 
 
@@ -146,30 +145,6 @@ class Open(UrlCase):
         before = len(self.bucket.requests)
         self.assertEqual(set(at_once(lambda node: self.job("ls", node=node).stdout, nodes)), {b"new\nold\n"})
         self.assertLessEqual(len(self.bucket.requests) - before, 5)
-
-
-@needs_previous
-class Upgrade(UrlCase):
-    @classmethod
-    def prepare(cls) -> None:
-        cls.voter.program = PREVIOUS
-
-    def test_a_volume_of_the_previous_release_follows_its_origin_once_the_voter_is_upgraded(self) -> None:
-        new = self.cluster.add_cache("new")
-        old = self.cluster.add_cache("old")
-        restart(old, PREVIOUS)
-        self.put({"a": b"1"})
-        self.job("true")
-        self.put({"b": b"2"})
-        result = self.job("ls", node=new)
-        self.assertEqual(result.stdout, b"a\n")
-        self.assertIn(b"remora refresh", result.stderr)
-
-        restart(self.voter, remora.REMORA)
-        self.assertEqual(self.job("ls", node=new).stdout, b"a\nb\n")
-        self.assertEqual(self.job("cat a b", node=old).stdout, b"12")
-        self.put({"c": b"3"})
-        self.assertEqual(self.cluster.refresh(self.name(), old)["added"], 1)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ import remora
 from csi import NEEDS, Failure, Machine
 from mounting import mounts
 from origin_types import TypedCluster, tree_of
-from releases import PREVIOUS, needs_previous
+from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import at_once
 
 MIB = 1 << 20
@@ -36,7 +36,6 @@ print(len(remora.fsspec.RemoraFileSystem().cat_file(f"remora://{url}/d/e/weights
 class Suite:
     """A voter that can read the origin, and a cache that cannot."""
     kind: type[origin_types.Origin]
-    is_new = True  # The previous release does not know the type.
 
     @classmethod
     def setUpClass(cls) -> None:
@@ -166,7 +165,7 @@ class Suite:
         machine.wait_clean()
 
     @needs_previous
-    def test_a_node_of_the_previous_release_reads_it_or_is_told_why_not(self) -> None:
+    def test_a_node_of_the_previous_release_reads_it(self) -> None:
         self.fill("mixed", {"f": b"1"})
         self.cluster.create("mixed")
         old = self.cluster.add("old")
@@ -174,47 +173,18 @@ class Suite:
         old.start().wait_cluster()
         self.addCleanup(old.stop)
 
-        result = subprocess.run(
-            [PREVIOUS, "--socket", old.socket, "cat", "mixed", "f"], capture_output=True, check=False
-        )
-        if self.is_new:
-            self.assertNotEqual(result.returncode, 0)
-            self.assertRegex(result.stderr.decode(), "upgrade")
-        else:
-            self.assertEqual(result.stdout, b"1", result.stderr)
-
-        self.voter.cli("volume", "create", "plain")
-        self.voter.cli("put", "plain", "-", "/f", input=b"2")
-        self.assertEqual(old.cli("cat", "plain", "f").stdout, b"2")
-        self.check_upgrade_and_rollback(old)
-
-    def check_upgrade_and_rollback(self, node: remora.Node) -> None:
-        """The previous release cannot open a store that knows a new type, but must leave it intact."""
-        def restart_and_read(program: str, volume: str) -> bytes:
-            node.stop()
-            node.program = program
-            node.start().wait_cluster()
-            return node.cli("cat", volume, "f").stdout
-
-        self.assertEqual(restart_and_read(PREVIOUS, "plain"), b"2")
-        self.assertEqual(restart_and_read(remora.REMORA, "mixed"), b"1")
-
-        if self.is_new:
-            node.stop()
-            node.program = PREVIOUS
-            self.assertEqual(node.start(wait=False).process.wait(remora.READY_S), 1)
-        else:
-            self.assertEqual(restart_and_read(PREVIOUS, "mixed"), b"1")
-
-        self.assertEqual(restart_and_read(remora.REMORA, "mixed"), b"1")
+        self.assertEqual(old.cli("cat", "mixed", "f").stdout, b"1")
+        for program in remora.REMORA, PREVIOUS:
+            restart(old, program)
+            self.assertEqual(old.cli("cat", "mixed", "f").stdout, b"1")
 
 
 class S3(Suite, unittest.TestCase):
-    kind, is_new = origin_types.S3, False
+    kind = origin_types.S3
 
 
 class Hub(Suite, unittest.TestCase):
-    kind, is_new = origin_types.Hub, False
+    kind = origin_types.Hub
 
 
 class Google(Suite, unittest.TestCase):

@@ -1,4 +1,4 @@
-"""Nodes of an earlier release and of this one work in one cluster, at every step of a rolling upgrade."""
+"""Nodes of the previous release and of this one work in one cluster, at every step of a rolling upgrade."""
 import errno
 import fcntl
 import itertools
@@ -13,7 +13,7 @@ from committing import increment
 from lease_calls import ask
 from mounting import mounted, needs_fuse
 from purges import MIB, answer, found, put
-from releases import PREVIOUS, RELEASE_0_5, assert_files, needs_0_5, needs_previous, restart, work_as_client
+from releases import PREVIOUS, assert_files, needs_previous, restart, work_as_client
 from shared_mounts import at_once, errno_of, read, write
 
 
@@ -27,14 +27,13 @@ def upgrade_in_steps(cluster, volume):
         yield name
 
 
-class MixedCluster:
-    """The cases, for the program that a subclass names as its `release`."""
-
+@needs_previous
+class MixedCluster(unittest.TestCase):
     def begin(self, cluster):
         """All voters run the earlier release, and so does one of the two caches."""
         self.old, self.new = cluster.add("old"), cluster.add("new")
         for node in cluster.nodes[:-1]:
-            node.program = self.release
+            node.program = PREVIOUS
         self.old.environment = self.new.environment = {"AWS_ACCESS_KEY_ID": "", "AWS_SECRET_ACCESS_KEY": ""}
         self.caches = [self.old, self.new]
         return self.enterContext(cluster)
@@ -52,7 +51,6 @@ class MixedCluster:
         return shards
 
     def commit_automatically(self, volume, step):
-        """Once the voters are upgraded, the commit's record has a mark that the older cache does not know."""
         files = {f"/{step}-background": os.urandom(100_000)}
         with self.new.api() as api:
             view = api.view(volume)
@@ -107,7 +105,7 @@ class MixedCluster:
         cluster[1].cli("volume", "verify", "v")
         for node in cluster.nodes:
             node.kill()
-        for program in self.release, remora.REMORA:
+        for program in PREVIOUS, remora.REMORA:
             successor = bucket_cluster.BucketCluster(1, server=server)
             successor[1].program = program
             with successor:
@@ -143,21 +141,11 @@ class MixedCluster:
             assert_files(self.caches, "v", files)
 
     def test_the_commands_of_each_release_work_with_the_node_of_the_other(self):
-        for client, server in (self.release, remora.REMORA), (remora.REMORA, self.release):
+        for client, server in (PREVIOUS, remora.REMORA), (remora.REMORA, PREVIOUS):
             cluster = remora.Cluster(1)
             cluster[1].program = server
             with cluster:
                 work_as_client(client, cluster[1])
-
-
-@needs_0_5
-class LastRelease(MixedCluster, unittest.TestCase):
-    release = RELEASE_0_5
-
-
-@needs_previous
-class Previous(MixedCluster, unittest.TestCase):
-    release = PREVIOUS
 
 
 if __name__ == "__main__":

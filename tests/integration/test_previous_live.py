@@ -1,5 +1,5 @@
-"""A cluster of an earlier release is upgraded node by node, while programs write, lock, save and load models
-in its mounts. None sees an error. The same holds for a rollback to the last release."""
+"""A cluster of the previous release is upgraded node by node, while programs write, lock, save and load models
+in its mounts. None sees an error. The same holds for a rollback."""
 # Labels: gate
 import collections
 import functools
@@ -14,7 +14,7 @@ import bucket_cluster
 import remora
 import restart_workloads
 from mounting import mounted, needs_fuse
-from releases import PREVIOUS, RELEASE_0_5, needs_0_5, needs_previous, restart
+from releases import PREVIOUS, needs_previous, restart
 from shared_mounts import read, write
 
 WORKLOADS = "random_io", "sqlite", "names", "commits"
@@ -172,22 +172,16 @@ class LiveUpgrade(unittest.TestCase):
         self.assertTrue(self.voters[0].cli("cat", "models@first", "/weights").stdout == weights(0))
 
     @needs_previous
-    def test_an_upgrade_from_the_oldest_supported_release(self):
+    def test_an_upgrade(self):
         self.start_cluster(PREVIOUS)
         self.switch_release(remora.REMORA)
         self.finish_programs()
 
-    @needs_0_5
-    def test_an_upgrade_from_0_5(self):
-        self.start_cluster(RELEASE_0_5)
-        self.switch_release(remora.REMORA)
-        self.finish_programs()
-
-    @needs_0_5
-    def test_a_rollback_to_0_5(self):
+    @needs_previous
+    def test_a_rollback(self):
         """The newer release has created the stores, the volumes and the mounts."""
         self.start_cluster(remora.REMORA)
-        self.switch_release(RELEASE_0_5)
+        self.switch_release(PREVIOUS)
         self.finish_programs()
 
 

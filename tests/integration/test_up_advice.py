@@ -7,7 +7,7 @@ import unittest
 
 import remora
 from machines import Machine
-from releases import RELEASE_0_5, needs_0_5
+from releases import PREVIOUS, needs_previous
 from up_fleet import PATIENT, Fleet, advice
 
 
@@ -106,16 +106,17 @@ class Tokens(Growing):
         self.assertEqual(advice(cache.sh("remora up", check=3), "has a new address"), "remora invite")
         cache.sh(f"{self.invite(self.first)}; remora ls v")
 
-    @needs_0_5
-    def test_the_options_and_the_token_of_release_0_5_keep_working(self) -> None:
+    @needs_previous
+    def test_the_options_and_the_token_of_the_previous_release_keep_working(self) -> None:
         cache = self.add("cache")
-        shutil.copytree(pathlib.Path(RELEASE_0_5).resolve().parent, f"{cache.directory}/old",
+        shutil.copytree(pathlib.Path(PREVIOUS).resolve().parent, f"{cache.directory}/old",
                         ignore=lambda _, names: [name for name in names if name not in ("remora", "remora-node")])
         issued = self.first.json("remora invite --name gpus")
         store = cache.json(f"/mnt/old/remora up --join {issued['token']} {PATIENT}; remora wait")["store"]
         self.grow()
 
-        self.assertIn("the node still runs 0.5", cache.sh("remora status", check=None))
+        if cache.sh("/mnt/old/remora --version") != cache.sh("remora --version"):  # The version changes with the release.
+            self.assertIn("the node still runs", cache.sh("remora status", check=None))
         self.assertEqual(cache.json("remora up")["action"], "restarted")
         self.assertNotIn("the node still runs", cache.sh("remora status", check=None))
         remora.wait_for("the warning", lambda: "gpus depends" in cache.sh("remora status", check=None))

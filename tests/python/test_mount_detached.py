@@ -114,13 +114,13 @@ def test_the_end_of_a_resumed_mount_leaves_the_later_one_at_the_path(node, volum
     run("mounted.stop()")
 
 
-@pytest.mark.skipif("REMORA_0_5" not in os.environ, reason="needs the release 0.5: sh tests/run.sh gate older")
+@pytest.mark.skipif("REMORA_PREVIOUS" not in os.environ, reason="needs the previous release: sh tests/run.sh release")
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGTERM])
 def test_a_rollback_resumes_the_later_mount_and_keeps_the_writes_of_both(node, volume, top, run, number):
     run("mounted.start()")
     run("later = open(f'{top}/later', 'wb', buffering=0)")
 
-    restart(node, number, os.environ["REMORA_0_5"])
+    restart(node, number, os.environ["REMORA_PREVIOUS"])
     run("later.write(b'attached'); later.close()")
     node.cli("commit", volume.name)
     assert committed(node, volume, "later") == b"attached"

@@ -14,34 +14,10 @@
 #define LARGE     (3 * TEST_BUCKET_DIRECT_BYTES)
 #define REPAIR_MS 60000
 
-/* The nodes announce the features of 0.4. Their ops then have no supplies, like those of that release. */
-static bool is_older_cluster;
-
-static int begin_older(void **state)
-{
-    (void)state;
-    is_older_cluster = true;
-    return 0;
-}
-
-static int end_older(void **state)
-{
-    (void)state;
-    is_older_cluster = false;
-    return 0;
-}
-
-#define OLDER_TEST(test)                                                                                     \
-    {                                                                                                        \
-        "older_" #test, test, begin_older, end_older, NULL                                                   \
-    }
-
 /* The collector must not be the one that notices. */
 static void configure(void *context, size_t node, struct gossip_peer_options *options)
 {
     test_bucket_configure(context, node, options);
-    if (is_older_cluster)
-        options->self.features &= ~GOSSIP_FEATURE_SUPPLIES;
     options->bucket.collect_ms = options->bucket.grace_ms = 3600000;
     if (node == LAGGARD) /* It leaves even a file that no proposal can carry to the voters. */
         options->bucket.direct_bytes = 2 * LARGE;
@@ -602,17 +578,13 @@ int main(void)
         cmocka_unit_test(a_failed_read_reports_missing_and_wrong_data),
         cmocka_unit_test(a_read_repairs_the_object_that_it_has_found_damaged),
         cmocka_unit_test(a_lost_file_is_renamed_and_written_again),
-        OLDER_TEST(a_lost_file_is_renamed_and_written_again),
         cmocka_unit_test(a_missed_loss_does_not_count),
-        OLDER_TEST(a_missed_loss_does_not_count),
         cmocka_unit_test(a_missed_false_claim_does_not_count_after_a_change_of_voters),
-        OLDER_TEST(a_missed_false_claim_does_not_count_after_a_change_of_voters),
         cmocka_unit_test(a_lagging_writer_does_not_rely_on_a_false_claim),
         cmocka_unit_test(a_lagging_writer_does_not_rely_on_a_deleted_object),
         cmocka_unit_test(a_lagging_writer_causes_no_second_object),
         cmocka_unit_test(a_lagging_writer_renames_a_lost_file),
         cmocka_unit_test(data_that_is_lost_during_an_upload_is_stored_again),
-        OLDER_TEST(data_that_is_lost_during_an_upload_is_stored_again),
         cmocka_unit_test(data_that_was_lost_before_its_upload_stops_no_points),
         cmocka_unit_test(a_voter_that_the_others_contradict_writes_nothing),
         cmocka_unit_test(a_file_is_written_again_while_its_loss_is_recorded),

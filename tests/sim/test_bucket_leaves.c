@@ -2,6 +2,7 @@
  * (gossip/src/transfer/leaves_bucket.h). */
 #include "bucket_support.h"
 
+#include "bucket/bucket.h"
 #include "peer/peer.h"
 #include "replica/object_head.h"
 #include "transfer/leaves.h"
@@ -70,38 +71,25 @@ static int with_encrypted_file(void **state)
     return 0;
 }
 
-static bool has_old_voter;
-
-static void configure_old_voter(void *context, size_t node, struct gossip_peer_options *options)
-{
-    test_bucket_configure(context, node, options);
-    if (has_old_voter && node == 1)
-        options->self.features &= ~GOSSIP_FEATURE_LEAF_IDS;
-}
-
-static struct fixture *begin_with_versions(void **state, bool is_old)
+static int with_nothing(void **state)
 {
     struct fixture *f = new_fixture(state);
-    struct world_options options;
 
-    has_old_voter = is_old;
-    world_options_default(&options);
-    options.nodes = NODES;
-    options.configure = configure_old_voter;
-    test_bucket_begin(&f->test, &options);
+    test_bucket_default(&f->test, 1 /* seed */, NODES);
     f->world = f->test.three.world;
-    return f;
-}
-
-static int with_old_voter(void **state)
-{
-    publish_file(begin_with_versions(state, true), "old", 1 /* seed */);
     return 0;
 }
 
-static int with_upgraded_voter(void **state)
+/* Buckets keep the objects of releases before 0.6, which have no leaf ids. */
+static int with_old_object(void **state)
 {
-    (void)begin_with_versions(state, false);
+    (void)with_nothing(state);
+    struct fixture *f = *state;
+    struct gossip_bucket *writer = world_peer(f->world, WRITER)->bucket;
+
+    writer->options.omits_leaf_ids = true;
+    publish_file(f, "old", 1 /* seed */);
+    writer->options.omits_leaf_ids = false;
     return 0;
 }
 
@@ -265,7 +253,7 @@ static void the_leaves_of_an_encrypted_object_are_whole_segments(void **state)
     assert_true(read_at(f, READER, SOMEWHERE, PAGE));
 }
 
-static void objects_get_leaf_ids_once_all_voters_know_them(void **state)
+static void an_object_without_leaf_ids_is_read_in_chunks(void **state)
 {
     struct fixture *f = *state;
 
@@ -273,75 +261,8 @@ static void objects_get_leaf_ids_once_all_voters_know_them(void **state)
     assert_int_equal(traffic(f).requests[GOSSIP_BUCKET_GET], 0);
     test_bucket_see(&f->test, READER, "old", FILE_SIZE, 1 /* seed */);
 
-    has_old_voter = false;
-    world_node_crash(f->world, 1, false);
-    world_node_boot(f->world, 1);
-    world_run_for(f->world, 10000 /* ms */);
-
     publish_file(f, "new", 2 /* seed */);
     assert_true(read_at(f, READER, SOMEWHERE, PAGE));
-}
-
-static void a_voter_of_unknown_version_counts_as_old(void **state)
-{
-    struct fixture *f = *state;
-    struct test_three *three = &f->test.three;
-    struct gossip_member_record old;
-
-    /* After a restart, the members have no record of a node that is down. */
-    gossip_member_self(world_peer(f->world, 1)->member, &old);
-    for (size_t node = 0; node < NODES; node++)
-        world_node_crash(f->world, node, true);
-    for (size_t node = 0; node < NODES; node++)
-        if (node != 1)
-            world_node_boot(f->world, node);
-    world_run_for(f->world, 10000 /* ms */);
-    for (size_t node = WRITER; node < NODES; node++)
-        assert_int_equal(world_view_open(f->world, node, &three->volume, &three->views[node]), 0);
-    assert_false(gossip_member_find(world_peer(f->world, WRITER)->member, &old.store, &old));
-
-    publish_file(f, "new", 2 /* seed */);
-    assert_false(read_at(f, READER, SOMEWHERE, PAGE));
-    assert_int_equal(traffic(f).requests[GOSSIP_BUCKET_GET], 0);
-}
-
-static int hold_leaf_ids(void *context, size_t node, const struct gossip_bucket_order *order)
-{
-    (void)context;
-    (void)node;
-    return order->operation == GOSSIP_BUCKET_PUT && order->leaf_ids_size > 0 ? WORLD_BUCKET_HOLD_RESULT
-                                                                             : WORLD_BUCKET_PASS;
-}
-
-static bool is_holding(void *context)
-{
-    return world_bucket_held(context) > 0;
-}
-
-static void a_rollback_during_an_upload_repeats_its_objects_without_leaf_ids(void **state)
-{
-    struct fixture *f = *state;
-    struct test_three *three = &f->test.three;
-
-    test_fill(f->bytes, FILE_SIZE, 1 /* seed */);
-    f->content = test_bucket_put(&f->test, WRITER, "f", FILE_SIZE, 1 /* seed */);
-    world_bucket_set_filter(f->world, hold_leaf_ids, NULL);
-    struct world_call *commit = world_view_commit_start(f->world, WRITER, &three->views[WRITER]);
-    assert_true(world_run_until(f->world, is_holding, f->world, 1000 /* ms */));
-
-    has_old_voter = true;
-    world_node_crash(f->world, 1, false);
-    world_node_boot(f->world, 1);
-    world_run_for(f->world, 2000 /* ms */);
-    world_bucket_release(f->world);
-    assert_int_equal(world_call_wait(f->world, commit), 0);
-    assert_in_range(world_bucket_traffic(f->world, WRITER).sent_bytes, FILE_SIZE + MIB, 2 * FILE_SIZE + MIB);
-
-    assert_int_equal(world_view_reload(f->world, READER, &three->views[READER]), 0);
-    for (uint64_t offset = LEAF; offset < FILE_SIZE; offset += 2 * MIB)
-        assert_false(read_at(f, READER, offset, PAGE));
-    assert_int_equal(traffic(f).requests[GOSSIP_BUCKET_GET], 0);
-    test_bucket_see(&f->test, READER, "f", FILE_SIZE, 1 /* seed */);
 }
 
 static int count_packs(void *context, size_t node, const struct gossip_bucket_order *order)
@@ -380,10 +301,6 @@ static void a_check_accepts_objects_with_and_without_leaf_ids(void **state)
 {
     struct fixture *f = *state;
 
-    has_old_voter = false;
-    world_node_crash(f->world, 1, false);
-    world_node_boot(f->world, 1);
-    world_run_for(f->world, 10000 /* ms */);
     publish_file(f, "new", 2 /* seed */);
 
     assert_int_equal(test_bucket_verify(&f->test), 0);
@@ -628,11 +545,9 @@ int main(void)
         TEST(a_voter_reads_leaves_with_its_own_credentials, with_file),
         TEST(an_edited_file_uses_the_leaf_ids_of_the_objects_that_it_inherits, with_file),
         TEST(the_leaves_of_an_encrypted_object_are_whole_segments, with_encrypted_file),
-        TEST(objects_get_leaf_ids_once_all_voters_know_them, with_old_voter),
-        TEST(a_voter_of_unknown_version_counts_as_old, with_old_voter),
-        TEST(a_rollback_during_an_upload_repeats_its_objects_without_leaf_ids, with_upgraded_voter),
-        TEST(the_small_files_between_large_ones_share_one_object_without_leaf_ids, with_upgraded_voter),
-        TEST(a_check_accepts_objects_with_and_without_leaf_ids, with_old_voter),
+        TEST(an_object_without_leaf_ids_is_read_in_chunks, with_old_object),
+        TEST(the_small_files_between_large_ones_share_one_object_without_leaf_ids, with_nothing),
+        TEST(a_check_accepts_objects_with_and_without_leaf_ids, with_old_object),
         TEST(a_check_repairs_leaf_ids, with_file),
         TEST(a_check_repairs_the_index_before_leaf_ids, with_file),
         TEST(a_reader_reports_damaged_leaf_ids, with_file),

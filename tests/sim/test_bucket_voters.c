@@ -34,13 +34,6 @@ static struct world_options options_of(uint64_t seed)
     return options;
 }
 
-/* Such voters hand no backlogs over. */
-static void configure_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    test_bucket_configure(context, node, options);
-    options->self.features &= ~GOSSIP_FEATURE_SUPPLIES;
-}
-
 /* One of the first four nodes has no seat, and may get one. */
 static void begin_with_spare(struct test_bucket *test, struct world_options options,
                              size_t ret_voters[VOTERS], size_t *ret_spare)
@@ -553,8 +546,6 @@ static void a_new_voter_fetches_the_backlog(void **state)
     struct world_options options = options_of(11 /* seed */);
     (void)state;
 
-    replace_a_voter_with_a_backlog(options);
-    options.configure = configure_older;
     replace_a_voter_with_a_backlog(options);
 }
 

@@ -14,7 +14,6 @@ enum { PASS, DROP };
 static struct world *world;
 static struct replica_id volume;
 static uint64_t tick_ms;
-static bool is_cache_old;
 
 static struct shell {
     struct gossip_idle idle;
@@ -113,13 +112,6 @@ static int call(size_t node, struct gossip_peer_request request)
     return world_call_wait(world, world_call_request(world, node, &request));
 }
 
-static void configure(void *context, size_t node, struct gossip_peer_options *options)
-{
-    (void)context;
-    if (node == CACHE && is_cache_old)
-        options->self.features &= ~GOSSIP_FEATURE_EXPIRY;
-}
-
 static void begin_world(uint64_t seed, uint32_t features)
 {
     const struct gossip_control_request create = {
@@ -132,7 +124,6 @@ static void begin_world(uint64_t seed, uint32_t features)
     world_options_default(&options);
     options.seed = seed;
     options.nodes = NODES;
-    options.configure = configure;
     world = test_world(&options);
     assert_true(world_cluster_begin(world, 30000));
 
@@ -147,7 +138,6 @@ static void begin_world(uint64_t seed, uint32_t features)
 static int set_up(void **state)
 {
     (void)state;
-    is_cache_old = false;
     begin_world(1, GOSSIP_IDLE_DISPOSABLE);
     return 0;
 }
@@ -295,23 +285,6 @@ static void a_volume_stays_while_a_reader_is_offline(void **state)
     expect_live_for(LONG_MS);
     close_view(CACHE, view);
     expect_deleted_after(LONG_MS);
-}
-
-/* Such a node reports nothing, so it may have used the name. */
-static void a_volume_that_a_node_of_0_4_has_read_stays(void **state)
-{
-    (void)state;
-    is_cache_old = true;
-    crash(CACHE);
-    world_node_boot(world, CACHE);
-    expect_live_for(LONG_MS);
-    close_view(CACHE, open_view(CACHE));
-    run_for(5000);
-
-    is_cache_old = false;
-    world_node_crash(world, CACHE, false);
-    boot(CACHE);
-    expect_live_for(LONG_MS);
 }
 
 /* Races */
@@ -472,7 +445,6 @@ int main(void)
         TEST(a_volume_that_was_used_by_name_stays),
         TEST(a_stranger_keeps_no_volume),
         TEST(a_volume_stays_while_a_reader_is_offline),
-        TEST(a_volume_that_a_node_of_0_4_has_read_stays),
         TEST(a_use_stops_a_deletion_that_is_under_way),
         TEST(a_restarted_voter_assumes_that_it_has_consented),
         TEST(a_node_with_an_old_registry_waits_until_it_knows_of_the_deletion),

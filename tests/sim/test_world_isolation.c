@@ -22,14 +22,7 @@ struct scene {
     struct replica_id cache_view, own_view, other_view; /* The last two are on node 0. */
 };
 
-enum { WITH_BUCKET = 1, WITH_OLDER_CACHE = 2 };
-
-static void configure_older_cache(void *context, size_t node, struct gossip_peer_options *options)
-{
-    test_bucket_configure(context, node, options);
-    if (node == CACHE)
-        options->self.features &= ~GOSSIP_FEATURE_SUPPLIES;
-}
+enum { WITH_BUCKET = 1 };
 
 static void begin_scene_with(struct scene *scene, uint64_t seed, unsigned flags)
 {
@@ -45,8 +38,6 @@ static void begin_scene_with(struct scene *scene, uint64_t seed, unsigned flags)
         options.bucket = world_bucket_new(&bucket);
         options.configure = test_bucket_configure;
     }
-    if ((flags & WITH_OLDER_CACHE) != 0)
-        options.configure = configure_older_cache;
 
     *scene = (struct scene){.world = test_world(&options),
                             .bucket = options.bucket,
@@ -360,21 +351,19 @@ static void expect_no_first_chunk(const struct scene *scene, const struct replic
 /* The voters lack the chunk when the commit begins, and get it for the other volume while the commit waits. */
 static void a_chunk_that_arrives_during_the_commit_is_not_given_away(void **state)
 {
+    struct replica_content_id content;
+    struct scene scene;
     (void)state;
-    for (unsigned flags = 0; flags <= WITH_OLDER_CACHE; flags += WITH_OLDER_CACHE) {
-        struct replica_content_id content;
-        struct scene scene;
 
-        begin_scene_with(&scene, 9, flags);
-        write_without_first_chunk(&scene, LARGE, &content);
-        struct world_call *commit = world_view_commit_start(scene.world, CACHE, &scene.cache_view);
-        world_run_for(scene.world, 1000);
+    begin_scene(&scene, 9);
+    write_without_first_chunk(&scene, LARGE, &content);
+    struct world_call *commit = world_view_commit_start(scene.world, CACHE, &scene.cache_view);
+    world_run_for(scene.world, 1000);
 
-        publish_file(&scene, 0, &scene.other_view, LARGE);
-        assert_int_not_equal(world_call_wait(scene.world, commit), 0);
-        expect_no_first_chunk(&scene, &content);
-        end_scene(&scene);
-    }
+    publish_file(&scene, 0, &scene.other_view, LARGE);
+    assert_int_not_equal(world_call_wait(scene.world, commit), 0);
+    expect_no_first_chunk(&scene, &content);
+    end_scene(&scene);
 }
 
 static void release_voters(const struct scene *scene)
@@ -542,26 +531,21 @@ static void a_writer_that_has_the_data_sends_it_at_most_once(void **state)
     end_scene(&scene);
 }
 
-/* The proofs are a few bytes for each chunk. A writer of 0.4 has to send the chunks instead. */
+/* The proofs are a few bytes for each chunk. */
 static void data_for_a_bucket_does_not_pass_the_voters(void **state)
 {
+    struct scene scene;
     (void)state;
-    for (unsigned older = 0; older <= WITH_OLDER_CACHE; older += WITH_OLDER_CACHE) {
-        struct scene scene;
 
-        begin_scene_with(&scene, 2, WITH_BUCKET | older);
-        publish_file(&scene, CACHE, &scene.cache_view, LARGE);
-        world_run_for(scene.world, 1000);
+    begin_scene_with(&scene, 2, WITH_BUCKET);
+    publish_file(&scene, CACHE, &scene.cache_view, LARGE);
+    world_run_for(scene.world, 1000);
 
-        uint64_t received = 0;
-        for (size_t node = 0; node < VOTERS; node++)
-            received += received_by(&scene, node);
-        if (older != 0)
-            assert_true(received > LARGE);
-        else
-            assert_in_range(received, 0, 1000 /* chunk ids */);
-        end_scene(&scene);
-    }
+    uint64_t received = 0;
+    for (size_t node = 0; node < VOTERS; node++)
+        received += received_by(&scene, node);
+    assert_in_range(received, 0, 1000 /* chunk ids */);
+    end_scene(&scene);
 }
 
 static void a_rename_needs_no_data(void **state)

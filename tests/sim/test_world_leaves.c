@@ -27,29 +27,19 @@ struct fixture {
     size_t etag;
     uint8_t *bytes;
     struct gossip_random random;
-    bool has_old_voters;
 
     struct gossip_leaves_read read;
     enum gossip_leaves_verdict verdict;
     bool is_pending, is_served;
 };
 
-static void configure(void *context, size_t node, struct gossip_peer_options *options)
-{
-    const struct fixture *f = context;
-
-    if (f->has_old_voters && node < VOTERS)
-        options->self.features &= ~GOSSIP_FEATURE_LEAVES;
-}
-
-static struct fixture *begin_world(void **state, bool has_old_voters)
+static struct fixture *begin_world(void **state)
 {
     struct fixture *f = *state = calloc(1, sizeof *f);
     struct world_bucket_options bucket;
     struct world_options options;
 
     assert_non_null(f);
-    f->has_old_voters = has_old_voters;
     gossip_random_init(&f->random, 1, 1);
 
     world_bucket_options_default(&bucket);
@@ -57,8 +47,6 @@ static struct fixture *begin_world(void **state, bool has_old_voters)
     options.nodes = NODES;
     options.founders = VOTERS;
     options.bucket = f->bucket = world_bucket_new(&bucket);
-    options.configure = configure;
-    options.context = f;
     f->world = test_world(&options);
     assert_true(world_cluster_begin(f->world, 60000));
     return f;
@@ -105,23 +93,18 @@ static int add_object(struct fixture *f, struct world_origin *origin)
 
 static int with_file(void **state)
 {
-    return add_file(begin_world(state, false));
-}
-
-static int with_old_voters(void **state)
-{
-    return add_file(begin_world(state, true));
+    return add_file(begin_world(state));
 }
 
 static int with_object(void **state)
 {
-    struct fixture *f = begin_world(state, false);
+    struct fixture *f = begin_world(state);
     return add_object(f, world_origin_new(f->world, "o", &f->volume));
 }
 
 static int with_hub(void **state)
 {
-    struct fixture *f = begin_world(state, false);
+    struct fixture *f = begin_world(state);
     return add_object(f, world_origin_new_linked(f->world, "o", &f->volume));
 }
 
@@ -266,15 +249,6 @@ static void a_purge_removes_leaves(void **state)
 
     assert_int_equal(status_of(f, READER).memory_bytes, 0);
     assert_false(read_at(f, READER, SOMEWHERE, PAGE));
-}
-
-static void older_voters_are_not_asked(void **state)
-{
-    struct fixture *f = *state;
-    const uint64_t began_ms = world_now(f->world);
-
-    assert_false(read_at(f, READER, SOMEWHERE, PAGE));
-    assert_int_equal(world_now(f->world), began_ms);
 }
 
 /* Origins */
@@ -633,7 +607,6 @@ int main(void)
         TEST(wrong_leaves_are_refused, with_file),
         TEST(leaves_need_the_permission_for_a_volume_that_has_them, with_file),
         TEST(a_purge_removes_leaves, with_file),
-        TEST(older_voters_are_not_asked, with_old_voters),
         TEST(a_sample_costs_one_leaf_for_each_read, with_hub),
         TEST(only_a_trusted_neighbour_replaces_the_origin, with_object),
         TEST(voters_relay_single_leaves_to_a_node_that_the_origin_denies, with_object),

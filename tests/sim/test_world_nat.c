@@ -19,7 +19,6 @@ enum { A = VOTERS, B, C, D };
 static struct test_bucket test;
 static struct world *world;
 static struct world_options options;
-static uint64_t older_nodes; /* a bit for each node that behaves like release 0.4 */
 static const char *group;
 
 static void configure(void *context, size_t node, struct gossip_peer_options *peer)
@@ -27,8 +26,6 @@ static void configure(void *context, size_t node, struct gossip_peer_options *pe
     test_read_configure(context, node, peer);
     peer->control.changes = 4;
     peer->control.settle_ms = 10000;
-    if ((older_nodes >> node & 1) != 0)
-        peer->self.features &= ~GOSSIP_FEATURE_TWO_WAY;
     if (node >= VOTERS) {
         peer->self.group = group;
         peer->self.weight = 1;
@@ -42,7 +39,6 @@ static int set_up(void **state)
     options.seed = 1;
     options.link = (struct world_link){.delay = {1, 3, 0}, .in_order = true};
     options.configure = configure;
-    older_nodes = 0;
     group = NULL;
     return 0;
 }
@@ -88,8 +84,7 @@ static void expect_no_suspicion(size_t node, uint64_t ms)
     world_run_for(world, ms);
     assert_int_equal(test_nat_record(world, node, node).incarnation, incarnation);
     for (size_t at = 0; at < options.nodes; at++)
-        if ((older_nodes >> at & 1) == 0)
-            assert_int_equal(test_nat_record(world, at, node).state, GOSSIP_MEMBER_ALIVE);
+        assert_int_equal(test_nat_record(world, at, node).state, GOSSIP_MEMBER_ALIVE);
 }
 
 /* Returns the ms until all caches from `first` on have the content. */
@@ -228,42 +223,6 @@ static void a_cache_notices_the_death_of_its_only_voter(void **state)
     world_run_for(world, SETTLE_MS);
     test_publish(&test.three, A, "after", "1");
     end();
-}
-
-static void older_nodes_neither_suspect_nor_await_it(void **state)
-{
-    struct gossip_member_record anchor;
-    (void)state;
-    older_nodes = 1 << B | 1 << C;
-    BEGIN(NAT(1), PUBLIC, PUBLIC);
-    const struct replica_id store = world_store(world, A);
-
-    const uint32_t incarnation = test_nat_record(world, A, A).incarnation;
-    for (int i = 0; i < 300; i++) {
-        world_run_for(world, 500);
-        assert_false(gossip_member_is_alive(gossip_peer_member(world_peer(world, B)), &store));
-        assert_int_equal(test_nat_record(world, 0, A).state, GOSSIP_MEMBER_ALIVE);
-    }
-    assert_int_equal(test_nat_record(world, A, A).incarnation, incarnation);
-    assert_false(reaches(A, B));
-    assert_false(gossip_member_find_one_way_anchor(gossip_peer_member(world_peer(world, A)), &anchor));
-
-    test_bucket_publish(&test, A, "large", 3 * MIB, 1 /* seed */);
-    test_bucket_see(&test, B, "large", 3 * MIB, 1);
-    end();
-}
-
-static void an_older_voter_is_named(void **state)
-{
-    struct gossip_member_record anchor;
-    (void)state;
-    older_nodes = 1 << 2;
-    BEGIN(NAT(1));
-
-    assert_true(gossip_member_find_one_way_anchor(gossip_peer_member(world_peer(world, A)), &anchor));
-    assert_string_equal(anchor.endpoint, test_nat_record(world, 2, 2).endpoint);
-    expect_no_suspicion(A, 60000);
-    test_three_end(&test.three);
 }
 
 /* Twins */
@@ -521,8 +480,6 @@ int main(void)
         cmocka_unit_test_setup(only_a_dead_cache_is_declared_dead, set_up),
         cmocka_unit_test_setup(a_cache_that_one_watcher_misses_is_not_suspected, set_up),
         cmocka_unit_test_setup(a_cache_notices_the_death_of_its_only_voter, set_up),
-        cmocka_unit_test_setup(older_nodes_neither_suspect_nor_await_it, set_up),
-        cmocka_unit_test_setup(an_older_voter_is_named, set_up),
         cmocka_unit_test_setup(a_copied_store_takes_a_new_identity, set_up),
         cmocka_unit_test_setup(the_last_twin_keeps_its_identity, set_up),
         cmocka_unit_test_setup(the_last_twin_keeps_its_identity_after_many_notices, set_up),

@@ -2,6 +2,7 @@
 #ifndef GOSSIP_BUCKET_OPTIONS_H
 #define GOSSIP_BUCKET_OPTIONS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct gossip_bucket_options {
@@ -21,6 +22,7 @@ struct gossip_bucket_options {
     /* A retirement outlives its object until no registration of the object can be committed any more. Voters refuse an unstamped
      * one that is an hour old, and the floor ends those with a stamp. So the floor must pass it by this time; a day. */
     uint32_t final_ms;
+    bool omits_leaf_ids; /* It writes objects as releases before 0.6 did. Only tests set it. */
 };
 void gossip_bucket_options_default(struct gossip_bucket_options *options);
 

@@ -79,8 +79,6 @@ struct gossip_idle {
 
 /* Whether the volume, which may be NULL, is live and would expire if nobody used it. */
 bool gossip_idle_may_expire(const struct gossip_volume *volume);
-/* Whether all members report their uses. Otherwise a new volume must not be marked as disposable. */
-bool gossip_idle_is_supported(const struct gossip_member *member);
 
 /* From now on the node answers questions. The object stays borrowed for as long as the peer steps. It must
  * be closed in any case. Errors: NOMEM. */

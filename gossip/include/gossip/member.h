@@ -66,21 +66,13 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_CLOUD_BUCKETS (1u << 18) /* a bucket on Google Cloud or Azure */
 /* A voter registers objects that have leaf ids: replica/object_head.h. No volume records it. */
 #define GOSSIP_FEATURE_LEAF_IDS (1u << 19)
-/* An older node cannot decode the record of a volume with one of these, so it gets a placeholder. */
-#define GOSSIP_OPAQUE_FEATURES (GOSSIP_FEATURE_ORIGIN_TYPES | GOSSIP_FEATURE_CLOUD_BUCKETS)
 /* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
 /* The oldest release that this one works with, and its features. No peer lacks them, so no sender checks for them. */
-#define GOSSIP_OLDEST_RELEASE "0.4"
-#define GOSSIP_REQUIRED_FEATURES                                                                             \
-    (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_LIFETIMES | GOSSIP_FEATURE_BATCHES | GOSSIP_FEATURE_SLICES |    \
-     GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_BUNDLES | GOSSIP_FEATURE_SHARED_TAGS |                          \
-     GOSSIP_FEATURE_DISPOSAL | GOSSIP_FEATURE_ORIGINS)
+#define GOSSIP_OLDEST_RELEASE    "0.6"
+#define GOSSIP_REQUIRED_FEATURES ((GOSSIP_FEATURE_LEAF_IDS << 1) - 1) /* that bit and all below it */
 /* All features that this version supports. */
-#define GOSSIP_FEATURES                                                                                      \
-    (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_SUPPLIES | GOSSIP_FEATURE_ORIGIN_TYPES |                      \
-     GOSSIP_FEATURE_REMOVALS | GOSSIP_FEATURE_TWO_WAY | GOSSIP_FEATURE_LINKS | GOSSIP_FEATURE_EXPIRY |       \
-     GOSSIP_FEATURE_LEAVES | GOSSIP_FEATURE_CLOUD_BUCKETS | GOSSIP_FEATURE_LEAF_IDS)
+#define GOSSIP_FEATURES GOSSIP_REQUIRED_FEATURES
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */
@@ -210,9 +202,6 @@ void gossip_member_call_receivers(struct gossip_member *member, uint64_t now_ms,
 bool gossip_member_dials(const struct gossip_member *member, const struct replica_id *store);
 /* Whether the store is alive, and nothing is known that keeps the two nodes from connecting. */
 bool gossip_member_reaches(const struct gossip_member *member, const struct replica_id *store);
-/* An anchor whose release cannot serve this node, because it only dials out. False: there is none. */
-bool gossip_member_find_one_way_anchor(const struct gossip_member *member,
-                                       struct gossip_member_record *ret_record);
 
 /* Self is included in all of these, but for pick. False: unknown, and ret_record is untouched. */
 bool gossip_member_find(const struct gossip_member *member, const struct replica_id *store,

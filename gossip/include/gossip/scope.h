@@ -26,9 +26,6 @@ bool gossip_scope_confines(const struct gossip_principal *principal);
 const struct gossip_volume *gossip_scope_mask(const struct gossip_principal *principal,
                                               const struct gossip_volume *volume,
                                               struct gossip_volume *scratch);
-/* That placeholder, for any viewer. Returns scratch. */
-const struct gossip_volume *gossip_scope_placeholder(const struct gossip_volume *volume,
-                                                     struct gossip_volume *scratch);
 /* Whether an entry of this node's registry is such a placeholder. Listings leave it out. */
 bool gossip_scope_is_masked(const struct gossip_volume *volume);
 

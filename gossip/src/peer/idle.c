@@ -64,28 +64,13 @@ bool gossip_idle_may_expire(const struct gossip_volume *volume)
     return gossip_origin_name_is_implicit(volume);
 }
 
-bool gossip_idle_is_supported(const struct gossip_member *member)
-{
-    struct gossip_member_record record;
-    size_t cursor = 0;
-
-    while (gossip_member_next(member, &cursor, &record))
-        if ((record.features & GOSSIP_FEATURE_EXPIRY) == 0)
-            return false;
-    return true;
-}
-
 /* Asking */
 
-/* A voter of 0.4 would not answer, and never consents. */
 static bool encode_use(const struct gossip_rpc_call *call, const struct replica_id *to,
                        struct replica_buffer *out)
 {
     struct use *use = call->context;
-    struct gossip_member_record voter;
-
-    if (gossip_member_find(call->rpc->member, to, &voter) && (voter.features & GOSSIP_FEATURE_EXPIRY) == 0)
-        return false;
+    (void)to;
 
     REPLICA_ENCODE(out, gossip_idle_code_question, &use->question);
     return true;

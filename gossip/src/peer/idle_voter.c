@@ -141,8 +141,8 @@ static int receive_use(void *context, const struct gossip_message *message, stru
     return 0;
 }
 
-/* The nodes that cannot report their uses: one that is offline may have a mount or a pin, and one of 0.4 may
- * also rely on the name. The gap in the records counts as a node that is offline. */
+/* A node that is offline cannot report its uses, and may have a mount or a pin. The gap in the records counts as
+ * such a node. */
 static void review_readers(const struct gossip_idle *idle, struct seat *seat)
 {
     const struct gossip_member *member = gossip_peer_member(idle->peer);
@@ -151,12 +151,9 @@ static void review_readers(const struct gossip_idle *idle, struct seat *seat)
 
     for (size_t i = 0; volume != NULL && i < volume->n; i++) {
         const struct replica_id *store = &volume->records[i].store;
-        struct gossip_member_record reader;
 
         if (!gossip_member_is_alive(member, store) && !REPLICA_MUTANT(IDLE_IGNORES_ABSENT))
             seat->absent_ms = idle->now_ms;
-        if (gossip_member_find(member, store, &reader) && (reader.features & GOSSIP_FEATURE_EXPIRY) == 0)
-            seat->is_kept = true;
     }
 }
 
@@ -203,8 +200,6 @@ static bool is_idle(const struct gossip_idle *idle, struct seat *seat, const str
     review_readers(idle, seat);
 
     if (!is_due(idle, seat) || volume->configuration.phase != GOSSIP_PHASE_FINAL)
-        return false;
-    if (!gossip_idle_is_supported(gossip_peer_member(idle->peer)))
         return false;
     return !may_have_tags(idle, &volume->id) || REPLICA_MUTANT(IDLE_IGNORES_TAGS);
 }

@@ -3,8 +3,7 @@
  *
  * The forwarder attaches the permissions that the asker has proved to it, and the request is judged by these
  * alone. The receiver believes only a forwarder that could be elected to make the same decision itself.
- *
- * Release 0.4 ignores the module. */
+ * */
 #ifndef GOSSIP_SRC_FORWARD_H
 #define GOSSIP_SRC_FORWARD_H
 

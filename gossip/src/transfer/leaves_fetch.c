@@ -178,14 +178,6 @@ static bool is_available(const struct gossip_leaves *leaves, const struct replic
            !leaves_is_paused(leaves, store);
 }
 
-static bool knows_leaves(const struct gossip_swarm *swarm, const struct replica_id *store)
-{
-    struct gossip_member_record record;
-
-    return gossip_member_find(swarm->member, store, &record) &&
-           (record.features & GOSSIP_FEATURE_LEAVES) != 0;
-}
-
 static bool reads_through_group(const struct gossip_swarm *swarm, const struct replica_id *volume)
 {
     return gossip_group_size(swarm->member) > 1 && swarm->directory.caches(swarm->directory.context, volume);
@@ -205,9 +197,9 @@ static struct replica_id choose_voter(const struct leaves_part *part,
         if (!is_available(part->leaves, voter))
             continue;
 
-        if (knows_leaves(swarm, voter) && !swarm_zone_is_far(swarm, voter))
+        if (!swarm_zone_is_far(swarm, voter))
             return *voter;
-        if (!knows_leaves(swarm, &chosen))
+        if (replica_id_is_zero(&chosen))
             chosen = *voter;
     }
     return chosen;
@@ -239,11 +231,7 @@ static void ask_next_source(struct leaves_part *part, struct gossip_update *upda
         if (!is_available(part->leaves, source))
             continue;
 
-        /* An older node may have the chunk, which the origin should not send again. */
-        if (knows_leaves(swarm, source))
-            send_question(part, source, update);
-        else
-            leaves_free_part(part);
+        send_question(part, source, update);
         return;
     }
 

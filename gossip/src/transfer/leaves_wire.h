@@ -1,4 +1,4 @@
-/* The two messages about leaves. They belong to the module of contents, and need GOSSIP_FEATURE_LEAVES. */
+/* The two messages about leaves. They belong to the module of contents. */
 #ifndef GOSSIP_SRC_LEAVES_WIRE_H
 #define GOSSIP_SRC_LEAVES_WIRE_H
 
@@ -17,7 +17,7 @@ struct leaves_question {
     struct replica_content_id content;
     struct gossip_leaves_range range; /* Decoding checks it against the content. */
     bool fits;                        /* The asker could cache the whole content. */
-    bool wants_relay; /* The asker cannot read the origin. A voter of 0.5 ignores this, and answers ABSENT. */
+    bool wants_relay;                 /* The asker cannot read the origin. */
 };
 void leaves_wire_question(struct replica_codec *c, struct leaves_question *question);
 

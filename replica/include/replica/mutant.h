@@ -240,7 +240,6 @@
     X(BEAR_A_HIDDEN_TWIN, "a copied store is also noticed if it cannot be dialled")                          \
     X(WATCH_ALONE, "a silent member that only dials out is suspected only if other watchers miss it too")    \
     X(WATCH_NOBODY, "a member that only dials out is declared dead when it falls silent")                    \
-    X(SHOW_TO_ONE_WAY, "older nodes do not know the members that only dial out")                             \
     X(NEVER_CALL_BACK, "a member that only dials out is asked to call a node that needs it")                 \
     X(SEAT_THE_UNDIALABLE, "a storage node that only dials out gets no seat")                                \
     X(BEAR_A_TWIN, "of two that have one identity one gives it up")                                          \
@@ -450,8 +449,6 @@
     X(PURGE_SPARES_ADMISSIONS, "a purge ends the proposals that are held back")                              \
     X(PURGE_SPARES_MOVED_EDIT, "a purge discards a file that was edited and renamed")                        \
     X(PURGE_SEEN_BY_DEPS, "a voter notices a missed purge even if the deps cover it")                        \
-    X(BUCKET_SCAN_BEFORE_CUT, "a writer applies the former voters' commits before it uploads")               \
-    X(BUCKET_LOSS_SEEN_BY_DEPS, "a voter fetches lost data unless the writer has seen the loss")             \
     X(PURGE_ONLY_ONCE, "a commit that arrives after a purge with a later stamp is erased too")               \
     X(PURGE_BY_LOG_ONLY, "a purge that arrives in an image is carried out")                                  \
     X(PURGE_WITHOUT_TRUNCATION, "a purge removes the deltas that have the data")                             \

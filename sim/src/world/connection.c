@@ -7,10 +7,8 @@
  *    ▲                     │                       │
  *    └──────given up───────┴────────unused─────────┘
  *
- * A connection breaks when a process ends, or when its path stays cut. A node without GOSSIP_FEATURE_TWO_WAY
- * neither sends nor receives against the direction of a dial, and gets no reports. Pieces follow the same
- * rules, since a node that cannot dial the other channels asks its peer to. A handshake takes no time
- * here. */
+ * A connection breaks when a process ends, or when its path stays cut. Pieces follow the same rules, since a
+ * node that cannot dial the other channels asks its peer to. A handshake takes no time here. */
 #include "world/inside.h"
 
 #include <assert.h>
@@ -75,13 +73,6 @@ static bool is_running(const struct world *world, struct route_key key)
     return node->peer != NULL && node->life == key.life;
 }
 
-static bool is_two_way(const struct world *world, size_t node)
-{
-    struct gossip_member_record self;
-    gossip_member_self(gossip_peer_member(node_at(world, node)->peer), &self);
-    return (self.features & GOSSIP_FEATURE_TWO_WAY) != 0;
-}
-
 static bool is_cut(const struct world *world, size_t a, size_t b)
 {
     return link_is_cut(world, a, b) || link_is_cut(world, b, a);
@@ -92,7 +83,7 @@ static bool is_cut(const struct world *world, size_t a, size_t b)
 static void tell_peer(struct world *world, const struct route *route, enum gossip_contact_kind kind,
                       const char *text)
 {
-    if (!is_running(world, route->key) || !is_two_way(world, route->key.node))
+    if (!is_running(world, route->key))
         return;
 
     struct event *event =
@@ -213,8 +204,7 @@ static void try_dial(struct world *world, struct route_key key)
     route->failed_ms = 0;
     route->used_ms = route->passed_ms = world->now_ms;
     tell_peer(world, route, GOSSIP_CONTACT_DIALLED, route->endpoint);
-    if (is_two_way(world, key.node) && is_two_way(world, to))
-        accept_connection(world, peer, key);
+    accept_connection(world, peer, key);
     send_waiting(world, find_route(world, key));
 }
 

@@ -138,9 +138,6 @@ static int run_taking(struct gossip_bucket *bucket, void *job, const struct buck
                                              .silence_ms = SILENCE_MS};
 
     BUCKET_TASK (job) {
-        if (control_feature_is_lacking(bucket->control, &taking->voter, GOSSIP_FEATURE_SUPPLIES))
-            return bucket_job_fail(bucket, job, REPLICA_E_VERSION, "the voter cannot list its backlog");
-
         do {
             BUCKET_AWAIT(job, BUCKET_ASK(bucket, question, bucket_wire_backlog_ask, &taking->after,
                                          bucket_job_resume, job));

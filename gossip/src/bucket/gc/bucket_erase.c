@@ -222,7 +222,7 @@ static bool awaits_trial(struct gossip_bucket *bucket, const struct erasure *era
            bucket_job_is_running(bucket, erasure->volume->witness);
 }
 
-/* Chooses the next live voter that knows ERASED, which may be this node. False: all have been told. */
+/* Chooses the next live voter, which may be this node. False: all have been told. */
 static bool choose_voter_to_tell(const struct gossip_bucket *bucket, struct erasure *erasure,
                                  struct bucket_question *question)
 {
@@ -230,8 +230,7 @@ static bool choose_voter_to_tell(const struct gossip_bucket *bucket, struct eras
 
     while (erasure->told_n < configuration->voters_n) {
         question->to = configuration->voters[erasure->told_n++];
-        if (gossip_member_is_alive(bucket->member, &question->to) &&
-            !control_feature_is_lacking(bucket->control, &question->to, GOSSIP_FEATURE_SUPPLIES))
+        if (gossip_member_is_alive(bucket->member, &question->to))
             return true;
     }
     return false;

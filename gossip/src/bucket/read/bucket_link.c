@@ -267,7 +267,7 @@ static int on_answered(struct gossip_bucket *bucket, void *context, const struct
     return 0;
 }
 
-/* The first voter that answers and shares links, or else this node. */
+/* The first voter that answers, or else this node. */
 static const struct replica_id *choose_resolver(const struct gossip_bucket *bucket,
                                                 const struct replica_id *volume)
 {
@@ -275,13 +275,8 @@ static const struct replica_id *choose_resolver(const struct gossip_bucket *buck
 
     for (size_t i = 0; entry != NULL && i < entry->configuration.voters_n; i++) {
         const struct replica_id *voter = &entry->configuration.voters[i];
-        struct gossip_member_record record;
 
-        if (replica_id_equal(voter, &bucket->self))
-            return voter;
-        if (gossip_rpc_is_responsive(bucket->rpc, voter) &&
-            gossip_member_find(bucket->member, voter, &record) &&
-            (record.features & GOSSIP_FEATURE_LINKS) != 0)
+        if (replica_id_equal(voter, &bucket->self) || gossip_rpc_is_responsive(bucket->rpc, voter))
             return voter;
     }
     return &bucket->self;

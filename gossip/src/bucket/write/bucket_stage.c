@@ -2,8 +2,8 @@
  *
  *   ADDING ─▶ [CATCHING_UP] ─▶ MATCHING ─▶ [CONFIRMING] ─▶ SCANNING ─▶ PLANNING ─▶ UPLOADING ─▶ DONE
  *
- * A scan may find that nothing is left to upload. A stage scans again after WAITING for another one, after CATCHING_UP, and after
- * an upload that has failed or has left differences. PLANNING pauses in FETCHING_IDS. */
+ * A scan may find that nothing is left to upload. A stage scans again after WAITING for another one, and after
+ * an upload that has failed. PLANNING pauses in FETCHING_IDS. */
 #include "bucket/write/bucket_stage_inside.h"
 
 #include "volume/replication/attached_volume.h"
@@ -17,10 +17,10 @@
 
 static const unsigned NEXT_PHASES[DONE + 1] = {
     [ADDING] = 1u << CATCHING_UP | 1u << MATCHING,
-    [CATCHING_UP] = 1u << MATCHING | 1u << SCANNING,
+    [CATCHING_UP] = 1u << MATCHING,
     [MATCHING] = 1u << CONFIRMING | 1u << SCANNING,
     [CONFIRMING] = 1u << SCANNING,
-    [SCANNING] = 1u << PLANNING | 1u << WAITING | 1u << CATCHING_UP | 1u << DONE,
+    [SCANNING] = 1u << PLANNING | 1u << WAITING | 1u << DONE,
     [PLANNING] = 1u << FETCHING_IDS | 1u << UPLOADING,
     [FETCHING_IDS] = 1u << PLANNING,
     [UPLOADING] = 1u << SCANNING | 1u << WAITING | 1u << DONE,
@@ -123,8 +123,7 @@ static int on_caught_up(struct gossip_bucket *bucket, void *context, const struc
 }
 
 int bucket_stage_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
-                       const struct replica_id *commit, const struct replica_id *origin,
-                       bool has_older_voters)
+                       const struct replica_id *commit, const struct replica_id *origin)
 {
     struct stage *stage = bucket_stage_find(volume, commit);
     if (stage == NULL)
@@ -135,7 +134,6 @@ int bucket_stage_start(struct gossip_bucket *bucket, struct bucket_volume *volum
     volume->stages->offered_ms = 0;
     if (!replica_id_equal(origin, &volume->id))
         stage->origin = *origin;
-    stage->has_older_voters = has_older_voters;
     stage->status.has_insisted = bucket->time.now_ms < volume->stages->insist_until_ms;
     if (!stage->status.has_insisted) {
         bucket_stage_match_begin(bucket, stage);

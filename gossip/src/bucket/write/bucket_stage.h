@@ -23,11 +23,10 @@
  * NULL. Errors: NOMEM. */
 int bucket_stage_add(struct bucket_volume *volume, const struct replica_id *commit,
                      const struct replica_content_id *content, const struct replica_content_id *previous);
-/* All contents, if any, have been added. origin: the volume that they are copied from, or zero. has_older_voters: the
- * voters will get no supplies. Errors: NOMEM. */
+/* All contents, if any, have been added. origin: the volume that they are copied from, or zero.
+ * Errors: NOMEM. */
 int bucket_stage_start(struct gossip_bucket *bucket, struct bucket_volume *volume,
-                       const struct replica_id *commit, const struct replica_id *origin,
-                       bool has_older_voters);
+                       const struct replica_id *commit, const struct replica_id *origin);
 
 /* False: the commit has no stage. */
 bool bucket_stage_status(const struct bucket_volume *volume, const struct replica_id *commit,

@@ -56,15 +56,9 @@ struct stage {
     size_t n, capacity;
     size_t at, kept;                                     /* the next item; SCANNING: how many stay */
     uint64_t new_bytes;                                  /* of the items that stay, or of the offers so far */
-    bool has_doubtful, has_unconfirmed, has_differences; /* among the items that stay */
-    bool has_rewritten;                                  /* Such items do not count in new_bytes. */
+    bool has_doubtful, has_unconfirmed;                  /* among the items that stay */
     struct replica_set supplies; /* of a commit's contents, as struct replica_closure_item */
-    /* Voters of 0.4 count any claim within the deps, and any loss in status.seen_losses. */
-    bool has_older_voters;
-    bool is_ahead;   /* The deps include an upload, and so perhaps claims that this node has not applied. */
-    bool has_unseen; /* The deps go beyond what this scan has seen. */
-    unsigned catch_ups;
-    bool has_scanned;
+    bool is_ahead;     /* The deps include an upload, and so perhaps claims that this node has not applied. */
     bool has_losses;   /* The catalog has lost contents. */
     bool has_deferred; /* Another stage is uploading one of them. */
     uint64_t releases; /* of the volume, when the scan began */

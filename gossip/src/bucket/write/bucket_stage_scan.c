@@ -4,17 +4,11 @@
  *
  * Invariant: data that this node brings has the supply UPLOADED only if this node has uploaded it, or if a voter
  * has confirmed locations that are verified or this node's own. Otherwise its supply is SENT. So the scan may
- * see any old state of the catalog.
- *
- * Voters of 0.4 ignore supplies, and count all claims within the deps. For them, a stage keeps its deps close to
- * what it has seen. Once an upload has extended the deps, it leaves nothing to the voters but differences, and
- * scans those again after catching up. It also fails instead of leaving doubtful data to them. */
+ * see any old state of the catalog. */
 #include "bucket/write/bucket_stage_inside.h"
 
 #include "bucket/write/bucket_early.h"
 #include "replica/mutant.h"
-
-#define CATCH_UPS_MAX 3 /* of a stage; it then uploads its differences too */
 
 /* What this node knows about a content. */
 struct facts {
@@ -36,8 +30,7 @@ void bucket_stage_scan_begin(struct gossip_bucket *bucket, struct stage *stage)
     bucket_stage_enter(stage, SCANNING);
     stage->at = stage->kept = 0;
     stage->new_bytes = 0;
-    stage->has_doubtful = stage->has_rewritten = stage->has_deferred = stage->has_differences = false;
-    stage->has_unconfirmed = false;
+    stage->has_doubtful = stage->has_deferred = stage->has_unconfirmed = false;
     stage->releases = stage->volume->stages->releases;
     bucket->update->again = true;
 }
@@ -165,9 +158,8 @@ static struct decision decide(const struct gossip_bucket *bucket, const struct s
 static bool goes_as_difference(const struct gossip_bucket *bucket, const struct stage *stage,
                                const struct item *item, const struct written *written)
 {
-    return written != NULL && written->has_base && stage->catch_ups < CATCH_UPS_MAX &&
-           item->need == NEED_MISSING && !stage->status.has_insisted &&
-           bucket->time.now_ms >= stage->volume->stages->full_until_ms &&
+    return written != NULL && written->has_base && item->need == NEED_MISSING &&
+           !stage->status.has_insisted && bucket->time.now_ms >= stage->volume->stages->full_until_ms &&
            !bucket_early_has(bucket, stage->volume, &item->content);
 }
 
@@ -187,11 +179,7 @@ static void keep_item(struct stage *stage, struct item *item)
     if (stage->status.code == 0 && uploader != NULL) {
         item->is_deferred = true;
         stage->has_deferred = true;
-    } else if (item->need == NEED_REWRITTEN) {
-        stage->has_rewritten = true;
-    } else if (item->is_difference) {
-        stage->has_differences = true;
-    } else {
+    } else if (item->need != NEED_REWRITTEN && !item->is_difference) {
         stage->new_bytes += item->content.length;
         stage->has_doubtful |= item->need == NEED_DOUBTFUL;
         stage->has_unconfirmed |= item->check == CHECK_OPEN;
@@ -209,7 +197,7 @@ static int scan_item(struct gossip_bucket *bucket, struct stage *stage, struct i
     if (was_just_uploaded(stage, written)) {
         bucket->update->reads++;
         written->is_confirmed = true;
-        stage->is_ahead = stage->has_unseen = true;
+        stage->is_ahead = true;
         (void)replica_vector_join(&stage->status.deps, &stages->unapplied);
         return bucket_stage_set_supply(stage, &item->content,
                                        bucket_stage_upload_supply(written->inherits_claims));
@@ -238,8 +226,6 @@ static bool is_worth_uploading(const struct gossip_bucket *bucket, const struct 
 {
     if (stage->status.code != 0)
         return false;
-    if (stage->has_older_voters && stage->is_ahead && stage->has_rewritten)
-        return true;
     if (stage->new_bytes == 0)
         return false;
 
@@ -252,40 +238,18 @@ static bool is_worth_uploading(const struct gossip_bucket *bucket, const struct 
            bucket->time.now_ms >= stage->volume->stages->paused_until_ms;
 }
 
-/* Whether the voters may take what a failed upload has left. They would keep unconfirmed data only until they
- * restart. */
-static bool can_send_rest(const struct stage *stage)
-{
-    if (stage->has_older_voters)
-        return !stage->has_doubtful;
-    return !stage->has_unconfirmed;
-}
-
-static int scan_again(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
-{
-    (void)answer;
-    bucket_stage_scan_begin(bucket, context);
-    return 0;
-}
-
-static int end_scan(struct gossip_bucket *bucket, struct stage *stage)
+static void end_scan(const struct gossip_bucket *bucket, struct stage *stage)
 {
     stage->n = stage->kept;
     stage->at = 0;
-    stage->status.is_fatal = stage->status.code != 0 && !can_send_rest(stage);
-    if (is_worth_uploading(bucket, stage)) {
+
+    /* The voters may take what a failed upload has left, but would keep unconfirmed data only until they restart. */
+    stage->status.is_fatal = stage->status.code != 0 && stage->has_unconfirmed;
+
+    if (is_worth_uploading(bucket, stage))
         bucket_stage_enter(stage, PLANNING);
-    } else if (stage->has_deferred) {
-        bucket_stage_enter(stage, WAITING);
-    } else if (!stage->has_older_voters || !stage->has_differences || !stage->has_unseen) {
-        bucket_stage_enter(stage, DONE);
-    } else {
-        bucket_stage_enter(stage, CATCHING_UP);
-        stage->catch_ups++;
-        return bucket_upload_run(bucket, stage->volume, &(struct bucket_plan){.catches_up = true}, scan_again,
-                                 stage);
-    }
-    return 0;
+    else
+        bucket_stage_enter(stage, stage->has_deferred ? WAITING : DONE);
 }
 
 /* Makes the state that the scan begins with a part of the stage's deps. */
@@ -297,11 +261,6 @@ static int note_state(struct gossip_bucket *bucket, struct stage *stage)
     const int rv = replica_catalog_count_lost(replica_volume_map(replica),
                                               replica_volume_state(replica)->applied_seq, &lost_n);
     stage->has_losses = lost_n > 0;
-    if (stage->has_older_voters &&
-        !stage->has_scanned) /* Later scans do not see the contents that this one drops. */
-        stage->status.seen_losses = (struct bucket_seen_losses){stage->has_losses, *applied};
-    stage->has_scanned = true;
-    stage->has_unseen = !replica_vector_covers(applied, &stage->status.deps);
     (void)replica_vector_join(&stage->status.deps, applied);
     stage->volume->stages->generation += replica_vector_covers(applied, &stage->volume->stages->unapplied);
     return rv;
@@ -312,5 +271,7 @@ int bucket_stage_scan_continue(struct gossip_bucket *bucket, struct stage *stage
     int rv = stage->at == 0 ? note_state(bucket, stage) : 0;
     while (rv == 0 && stage->at < stage->n && bucket->update->reads < GOSSIP_STEP_READS_MAX)
         rv = scan_item(bucket, stage, &stage->items[stage->at++]);
-    return rv != 0 || stage->at < stage->n ? rv : end_scan(bucket, stage);
+    if (rv == 0 && stage->at == stage->n)
+        end_scan(bucket, stage);
+    return rv;
 }

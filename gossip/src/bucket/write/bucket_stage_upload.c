@@ -82,10 +82,7 @@ static int on_uploaded(struct gossip_bucket *bucket, void *context, const struct
     (void)replica_vector_join(&stages->unapplied, &registered);
     (void)replica_vector_join(&stage->status.deps, &registered);
     stage->is_ahead = true;
-    if (!stage->has_deferred && stage->has_differences && stage->has_older_voters)
-        bucket_stage_scan_begin(bucket, stage);
-    else
-        bucket_stage_enter(stage, stage->has_deferred ? WAITING : DONE);
+    bucket_stage_enter(stage, stage->has_deferred ? WAITING : DONE);
     return 0;
 }
 

@@ -39,18 +39,9 @@ static struct transfer *add(struct gossip_bucket *bucket, struct upload *upload,
 static enum replica_head_layout choose_layout(const struct gossip_bucket *bucket, const struct upload *upload)
 {
     const struct gossip_volume *entry = bucket_entry(bucket, upload->volume);
-    struct gossip_seats seats;
 
-    if (upload->omits_leaf_ids)
+    if (bucket->options.omits_leaf_ids)
         return REPLICA_HEAD_INDEX_ONLY;
-
-    /* Any seat may be asked to register the object, and one of 0.5 cannot decode a head with leaf ids. A seat
-     * whose version is unknown may be such a node. */
-    gossip_configuration_seats(&entry->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (!control_feature_is_supported(bucket->control, &seats.stores[i], GOSSIP_FEATURE_LEAF_IDS))
-            return REPLICA_HEAD_INDEX_ONLY;
-
     if (gossip_bucket_encryption_is_on(&entry->bucket.encryption))
         return REPLICA_HEAD_ALIGNED;
     return REPLICA_HEAD_LEAF_IDS;
@@ -153,17 +144,6 @@ static int repeat_without_prefixes(struct gossip_bucket *bucket, struct transfer
     return rv;
 }
 
-/* The upload never returns to leaf ids, so an object is repeated only once for this reason, and the
- * repetition does not count as a failure. */
-static int repeat_without_leaf_ids(struct gossip_bucket *bucket, struct transfer *transfer)
-{
-    assert(transfer->leaf_ids_size > 0);
-
-    transfer->upload->omits_leaf_ids = true;
-    start_over(bucket, transfer, 0);
-    return pack_head(bucket, transfer);
-}
-
 static int recover(struct gossip_bucket *bucket, struct transfer *transfer,
                    const struct bucket_answer *answer)
 {
@@ -222,10 +202,6 @@ static int on_registered(struct gossip_bucket *bucket, void *context, const stru
     struct transfer *transfer = context;
     struct bucket_registered registered;
 
-    /* A request is repeated until it is answered, so it can reach a voter that has restarted with 0.5 since
-     * ask_to_register. Such a voter calls an index of an unknown version malformed. */
-    if (answer->code == REPLICA_E_MALFORMED && transfer->leaf_ids_size > 0)
-        return repeat_without_leaf_ids(bucket, transfer);
     if (answer->code != 0)
         return recover(bucket, transfer, answer);
     if (BUCKET_READ(answer, bucket_wire_registered, &registered) != 0 ||
@@ -248,10 +224,6 @@ static struct bucket_locations reused_of(const struct transfer *transfer)
 
 static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transfer)
 {
-    /* A voter was rolled back, or an older node has got a seat, since the object was packed. */
-    if (transfer->leaf_ids_size > 0 && choose_layout(bucket, transfer->upload) == REPLICA_HEAD_INDEX_ONLY)
-        return repeat_without_leaf_ids(bucket, transfer);
-
     const struct bucket_register request = {.kind = transfer->extents_n == 0 ? BUCKET_REGISTER_INHERITED
                                                                              : BUCKET_REGISTER_NEW,
                                             .ticket = {transfer->object.id, transfer->nonce},

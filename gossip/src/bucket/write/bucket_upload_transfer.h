@@ -77,7 +77,6 @@ struct upload {
     struct replica_id registrar;      /* the voter that answered last */
     bool is_crowded;                  /* A voter has said that many writers register at once. */
     bool has_stored;                  /* The bucket has taken one of its objects. */
-    bool omits_leaf_ids;              /* A voter has turned out to be too old for them. */
     size_t digested;                  /* objects */
     uint64_t bytes, total_bytes;
     uint64_t applied_seq, apply_until_ms; /* while it waits for this node to apply them */

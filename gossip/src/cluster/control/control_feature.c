@@ -149,21 +149,6 @@ static int check_voters(const struct gossip_control *control, const struct contr
                               control_feature_of_voters(volume->features, volume->safeguards), ret_older);
 }
 
-/* An older node has a placeholder for a volume with a new kind of URL, so it looks the name up. The refusal
- * tells its user to upgrade it. */
-static int check_lookup(const struct gossip_control *control, const struct control_proposal *proposal,
-                        struct replica_id *ret_older)
-{
-    const struct gossip_volume *volume = control_registry_find_name(&control->registry, proposal->name);
-
-    if (volume == NULL ||
-        !control_feature_is_lacking(control, &proposal->creator, volume->features & GOSSIP_OPAQUE_FEATURES))
-        return 0;
-
-    *ret_older = proposal->creator;
-    return REPLICA_E_REFUSED;
-}
-
 int control_feature_check(const struct gossip_control *control, const struct control_proposal *proposal,
                           struct replica_id *ret_older)
 {
@@ -175,7 +160,7 @@ int control_feature_check(const struct gossip_control *control, const struct con
     case CONTROL_CHANGE:
         return check_voters(control, proposal, ret_older);
     case CONTROL_LOOKUP:
-        return check_lookup(control, proposal, ret_older);
+        return 0;
     case CONTROL_DECIDE: /* Once the feature is in use, one downgraded member must not block undecided attempts. */
         return check_seats(control, &control->members,
                            GOSSIP_FEATURE_VERSIONS & ~control_feature_of_volumes(&control->registry),

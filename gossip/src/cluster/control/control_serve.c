@@ -60,32 +60,6 @@ static int list_changed(const struct control_registry *registry, uint64_t cursor
     return 0;
 }
 
-/* An older node would refuse the whole answer for one URL of an unknown kind. While its version is unknown,
- * it does so, and asks again. */
-static bool is_too_old(const struct gossip_control *control, const struct gossip_principal *to,
-                       uint32_t features)
-{
-    return control_feature_is_lacking(control, &to->store, features & GOSSIP_OPAQUE_FEATURES);
-}
-
-static const struct gossip_volume *show_volume(const struct gossip_control *control,
-                                               const struct gossip_principal *to,
-                                               const struct gossip_volume *volume,
-                                               struct gossip_volume *scratch)
-{
-    if (is_too_old(control, to, volume->features))
-        return gossip_scope_placeholder(volume, scratch);
-    return gossip_scope_mask(to, volume, scratch);
-}
-
-/* 0: the copy has other names, so it is compared only by its index and its number of volumes. */
-static uint64_t fingerprint_for(const struct gossip_control *control, const struct gossip_principal *to)
-{
-    if (is_too_old(control, to, control_feature_of_volumes(&control->registry)))
-        return 0;
-    return control_audit_fingerprint(&control->registry, to);
-}
-
 static int pack_changed(const struct gossip_control *control, const struct gossip_principal *to,
                         uint64_t cursor, struct replica_buffer *items, size_t *ret_n, uint64_t *ret_next)
 {
@@ -96,7 +70,7 @@ static int pack_changed(const struct gossip_control *control, const struct gossi
     if (list_changed(registry, cursor, &list, &n) != 0)
         return REPLICA_E_NOMEM;
     while (taken < n && items->size < CONTROL_PIECE_MAX)
-        REPLICA_ENCODE(items, control_record_code_volume, show_volume(control, to, list[taken++], &scratch));
+        REPLICA_ENCODE(items, control_record_code_volume, gossip_scope_mask(to, list[taken++], &scratch));
     *ret_n = taken;
     *ret_next = taken == n ? registry->index : list[taken - 1]->index;
     free(list);
@@ -125,7 +99,9 @@ static void serve(struct gossip_control *control, const struct gossip_principal 
         .cursor = cursor,
         .next = next,
         .volumes = record_items_of(&items, n),
-        .fingerprint = member && cursor == control->registry.index ? fingerprint_for(control, to) : 0,
+        .fingerprint = member && cursor == control->registry.index
+                           ? control_audit_fingerprint(&control->registry, to)
+                           : 0,
         .outcomes = control_verdict_list(
             &control->registry, member && next == control->registry.index ? since : CONTROL_SINCE_NONE,
             &outcomes),

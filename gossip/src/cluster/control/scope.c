@@ -39,12 +39,7 @@ const struct gossip_volume *gossip_scope_mask(const struct gossip_principal *pri
     if (principal == NULL || !gossip_scope_confines(principal) ||
         gossip_principal_may(principal, volume->name, false))
         return volume;
-    return gossip_scope_placeholder(volume, scratch);
-}
 
-const struct gossip_volume *gossip_scope_placeholder(const struct gossip_volume *volume,
-                                                     struct gossip_volume *scratch)
-{
     *scratch = (struct gossip_volume){.id = volume->id,
                                       .name = PREFIX,
                                       .version = volume->version,

@@ -220,8 +220,6 @@ static int receive(struct gossip_member *member, const struct gossip_member_even
     hearing.source.own = true;
     if (rv == 0)
         rv = hear(&hearing, &read.self);
-    sender = member_table_find(member, &read.self.store);
-    hearing.source.is_one_way = sender != NULL && !member_is_two_way(sender->about);
     hearing.source.own = false;
     hearing.source.page = message->type == MEMBER_PAGE;
     if (rv == 0)

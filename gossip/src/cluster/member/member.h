@@ -252,8 +252,7 @@ struct gossip_member {
     uint32_t entries_n, self;     /* self: its slot */
     uint32_t *order;              /* slots of the others: member_table.c */
     uint32_t order_capacity, others_n, up_n, dialable_n, turn;
-    uint64_t sums[MEMBER_SUMS];          /* of what is said of those that are up, by parts */
-    uint64_t dialable_sums[MEMBER_SUMS]; /* the same without those that only dial out */
+    uint64_t sums[MEMBER_SUMS]; /* of what is said of those that are up, by parts */
     struct member_queue news[MEMBER_TOPICS];
     struct member_suspicion *suspicions;
     uint32_t suspicions_capacity, suspicions_n;
@@ -308,12 +307,6 @@ static inline bool member_only_dials(const struct gossip_member *member)
     return member_about_self(member)->site != 0;
 }
 
-/* Whether its release works with members that only dial out. */
-static inline bool member_is_two_way(const struct description *about)
-{
-    return (about->features & GOSSIP_FEATURE_TWO_WAY) != 0;
-}
-
 static inline bool member_is_up(const struct member_entry *entry)
 {
     return entry->state == GOSSIP_MEMBER_ALIVE || entry->state == GOSSIP_MEMBER_SUSPECT;
@@ -346,8 +339,6 @@ const struct member_entry *member_table_next_target(struct gossip_member *member
  * Returns how many. */
 size_t member_table_pick(struct gossip_member *member, const struct replica_id *but, size_t n,
                          struct replica_id *ret_stores);
-/* The sums that the member has if it knows the same. Older nodes know nobody that only dials out. */
-const uint64_t *member_table_sums_for(const struct gossip_member *member, const struct replica_id *store);
 /* Takes an entry out of the sums before it changes, and puts it in again afterwards. Members that are gone
  * are in no sum: each node forgets them at another time */
 void member_table_sum_out(struct gossip_member *member, const struct member_entry *entry);
@@ -457,7 +448,6 @@ struct member_source {
     bool own;        /* said by the member itself */
     bool vouches;    /* a voter, whose word on roles counts */
     bool page;       /* from a comparison of everything: old news, perhaps */
-    bool is_one_way; /* Its release lacks GOSSIP_FEATURE_TWO_WAY. */
 };
 int member_merge(struct gossip_member *member, struct member_claim *claim, const struct member_source *source,
                  uint64_t now_ms, struct gossip_update *update);

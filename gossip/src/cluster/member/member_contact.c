@@ -5,7 +5,7 @@
  *   any           can be dialled       this node dials
  *   dialable      only dials out       a watcher asks the other to call back
  *   only dials    at the same site     this node dials the other's local address
- *   only dials    at another site      not at all, and likewise if the other is of an older release
+ *   only dials    at another site      not at all
  *
  * Where a member that only dials out is involved, a dial or a call may fail although both nodes are healthy.
  * The other is then *unreached*, so that nothing waits for it, until a later attempt succeeds. */
@@ -82,7 +82,7 @@ static bool is_apart(const struct gossip_member *member, const struct descriptio
     const uint16_t own_site = member_about_self(member)->site;
     if (own_site == 0)
         return false;
-    return !member_is_two_way(about) || (about->site != 0 && about->site != own_site);
+    return about->site != 0 && about->site != own_site;
 }
 
 bool member_contact_is_direct(const struct gossip_member *member, const struct description *about)
@@ -176,7 +176,7 @@ void member_contact_receive_call(struct gossip_member *member, const struct memb
                                  struct gossip_update *update)
 {
     const struct member_entry *subject = member_table_find(member, &read->subject);
-    if (subject == NULL || subject->about->slot == member->self || !member_is_two_way(subject->about))
+    if (subject == NULL || subject->about->slot == member->self)
         return;
 
     if (read->flag) {

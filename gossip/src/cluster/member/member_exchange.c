@@ -14,7 +14,7 @@ static void send_pull(struct gossip_member *member, uint64_t now_ms, struct goss
                                     .to = member->pull.store,
                                     .number = member->pull.from,
                                     .flag = member->pull.mutual && member->pull.from == 0,
-                                    .sums = member_table_sums_for(member, &member->pull.store)};
+                                    .sums = member->sums};
     assert(!replica_id_is_zero(&member->pull.store));
     member->pull.deadline_ms = now_ms + 2 * (uint64_t)member->options.timeout_ms;
     member->pull.tries++;
@@ -42,8 +42,7 @@ void member_exchange_answer_pull(struct gossip_member *member, const struct memb
     struct member_wire_send send = {
         .type = MEMBER_PAGE, .to = read->self.store, .number = read->number, .sums = read->sums};
     member_wire_send(member, &send, update);
-    if (read->flag &&
-        memcmp(member_table_sums_for(member, &read->self.store), read->sums, sizeof read->sums) != 0)
+    if (read->flag && memcmp(member->sums, read->sums, sizeof read->sums) != 0)
         begin_pull(member, &read->self.store, false, now_ms, update);
 }
 

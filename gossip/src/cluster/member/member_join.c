@@ -168,9 +168,7 @@ void member_join_tick(struct gossip_member *member, uint64_t now_ms, struct goss
             .type = MEMBER_JOIN, .endpoint = join->endpoint, .number = join->number};
         if (now_ms < join->next_ms)
             continue;
-        /* An older node never answers one that only dials out, but would take it for a member. */
-        if ((!join->answered && !member_only_dials(member)) || !is_somebody_at(member, join) ||
-            depends_on(member, join))
+        if (!join->answered || !is_somebody_at(member, join) || depends_on(member, join))
             member_wire_send(member, &send, update);
         ask_again_later(member, join, now_ms);
     }

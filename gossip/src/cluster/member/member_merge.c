@@ -374,11 +374,6 @@ int member_merge(struct gossip_member *member, struct member_claim *claim, const
         directory_take(member->directory, &claim->store, claim->description, claim->description_size, &about);
     if (rv != 0)
         return rv;
-    /* An older node has been told that this member has left (member_wire.c). */
-    if (source->is_one_way && about->site != 0 && !REPLICA_MUTANT(SHOW_TO_ONE_WAY)) {
-        directory_release(member->directory, about);
-        return 0;
-    }
     if (about->slot != member->self &&
         ((member_outdated_is(member, about) && !REPLICA_MUTANT(SERVE_OUTDATED) &&
           !REPLICA_MUTANT(BELIEVE_OUTDATED)) ||

@@ -20,7 +20,6 @@
 #define MEMBERS_PER_PERIOD 128
 #define DIALLED_PERIODS    5     /* after the start, by when a watcher should have dialled */
 #define GREETED_MAX        4     /* members that are considered for a greeting in one period */
-#define ONE_WAY_HEARD_MS   60000 /* An older watcher that was heard so recently can dial this node. */
 
 /* Anchors */
 
@@ -62,17 +61,6 @@ static const struct member_entry *anchor_at(const struct gossip_member *member, 
     return entry == &member->entries[member->self] ? NULL : entry;
 }
 
-bool gossip_member_find_one_way_anchor(const struct gossip_member *member,
-                                       struct gossip_member_record *ret_record)
-{
-    for (size_t i = 0; member_only_dials(member) && i < member->anchors_n; i++) {
-        const struct member_entry *entry = anchor_at(member, i);
-        if (entry != NULL && !member_is_two_way(entry->about))
-            return gossip_member_find(member, &member->anchors[i], ret_record);
-    }
-    return false;
-}
-
 size_t member_site_pick(struct gossip_member *member, size_t among_n, const struct replica_id *but, size_t n,
                         struct replica_id *ret_stores)
 {
@@ -84,8 +72,7 @@ size_t member_site_pick(struct gossip_member *member, size_t among_n, const stru
     const size_t first = gossip_random_below(&member->random, among_n);
     for (size_t i = 0; i < among_n && found < n; i++) {
         const struct member_entry *entry = anchor_at(member, (first + i) % among_n);
-        if (entry != NULL && member_is_dialable(entry) && member_is_two_way(entry->about) &&
-            !replica_id_equal(&entry->about->store, but))
+        if (entry != NULL && member_is_dialable(entry) && !replica_id_equal(&entry->about->store, but))
             ret_stores[found++] = entry->about->store;
     }
     return found;
@@ -93,7 +80,7 @@ size_t member_site_pick(struct gossip_member *member, size_t among_n, const stru
 
 /* Staying in touch */
 
-/* Whether a watcher has connected to this node. An older one talks only over its own connections. */
+/* Whether a watcher has connected to this node. */
 static bool has_watcher_dialled(const struct gossip_member *member)
 {
     for (size_t i = 0; i < member->watchers_n; i++) {
@@ -101,7 +88,7 @@ static bool has_watcher_dialled(const struct gossip_member *member)
         const struct member_contact *contact = member_contact_find(member, &member->anchors[i]);
         if (entry == NULL || contact == NULL)
             continue;
-        if (contact->own.site != 0 || (!member_is_two_way(entry->about) && contact->heard_ms != 0))
+        if (contact->own.site != 0)
             return true;
     }
     return false;
@@ -164,7 +151,7 @@ static void greet_watchers(struct gossip_member *member, struct gossip_update *u
 {
     for (size_t i = 0; i < member->watchers_n; i++) {
         const struct member_entry *entry = anchor_at(member, i);
-        if (entry == NULL || !member_is_dialable(entry) || !member_is_two_way(entry->about))
+        if (entry == NULL || !member_is_dialable(entry))
             continue;
 
         const struct member_contact *contact = member_contact_find(member, &member->anchors[i]);
@@ -180,7 +167,7 @@ struct tally {
     uint16_t site; /* as the first watcher sees it whose dial has failed */
 };
 
-static struct tally count_findings(const struct gossip_member *member, uint64_t now_ms)
+static struct tally count_findings(const struct gossip_member *member)
 {
     struct tally tally = {.n = 0};
 
@@ -189,14 +176,6 @@ static struct tally count_findings(const struct gossip_member *member, uint64_t 
         const struct member_contact *contact = member_contact_find(member, &member->anchors[i]);
         if (entry == NULL || !member_is_dialable(entry))
             continue;
-
-        if (!member_is_two_way(entry->about)) {
-            const bool was_heard =
-                contact != NULL && contact->heard_ms != 0 && now_ms < contact->heard_ms + ONE_WAY_HEARD_MS;
-            tally.n += was_heard;
-            tally.answered += was_heard;
-            continue;
-        }
 
         tally.n++;
         if (contact == NULL)
@@ -210,7 +189,7 @@ static struct tally count_findings(const struct gossip_member *member, uint64_t 
 
 static void judge(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
 {
-    const struct tally tally = count_findings(member, now_ms);
+    const struct tally tally = count_findings(member);
     uint16_t site = member_about_self(member)->site;
     assert(member->life != 0);
 

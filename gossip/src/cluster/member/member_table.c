@@ -234,22 +234,10 @@ void member_table_sum_out(struct gossip_member *member, const struct member_entr
 {
     const size_t part = member_sum_of(&entry->about->store);
     member->sums[part] -= summand(entry);
-    if (entry->about->site == 0)
-        member->dialable_sums[part] -= summand(entry);
 }
 
 void member_table_sum_in(struct gossip_member *member, const struct member_entry *entry)
 {
     const size_t part = member_sum_of(&entry->about->store);
     member->sums[part] += summand(entry);
-    if (entry->about->site == 0)
-        member->dialable_sums[part] += summand(entry);
-}
-
-const uint64_t *member_table_sums_for(const struct gossip_member *member, const struct replica_id *store)
-{
-    const struct member_entry *entry = member_table_find(member, store);
-    if (entry != NULL && !member_is_two_way(entry->about))
-        return member->dialable_sums;
-    return member->sums;
 }

@@ -140,7 +140,7 @@ static void tell_twin(struct gossip_member *member, const struct member_contact 
                                           .number = replica_max(sender.number, other.number)};
     assert(contact->turns >= TURNS_MIN);
 
-    if (send.number != 0 && member_is_two_way(about))
+    if (send.number != 0)
         member_wire_send(member, &send, update);
 }
 

@@ -2,7 +2,6 @@
 #include "cluster/member/member.h"
 
 #include "replica/error.h"
-#include "replica/mutant.h"
 
 #include <assert.h>
 
@@ -114,18 +113,10 @@ static struct member_claim claim_of(const struct gossip_member *member, const st
     return claim;
 }
 
-/* An older node could not reach a member that only dials out, so it would suspect it and wait for it. It is
- * told that the member has left, which it ignores unless it knows the member. */
 static void pack_entry(const struct gossip_member *member, const struct member_entry *entry,
-                       const struct member_entry *to, struct replica_buffer *out)
+                       struct replica_buffer *out)
 {
     struct member_claim claim = claim_of(member, entry);
-    const bool is_one_way = to != NULL && !member_is_two_way(to->about);
-
-    if (entry->about->site != 0 && is_one_way && !REPLICA_MUTANT(SHOW_TO_ONE_WAY)) {
-        claim.state = GOSSIP_MEMBER_LEFT;
-        claim.suspectors_n = 0;
-    }
     REPLICA_ENCODE(out, code_claim, &claim);
 }
 
@@ -154,7 +145,7 @@ static size_t pack_news(struct gossip_member *member, const struct member_wire_s
     size_t n = 0, found;
 
     if (first != NULL) {
-        pack_entry(member, first, to, out);
+        pack_entry(member, first, out);
         n++;
     }
 
@@ -164,10 +155,10 @@ static size_t pack_news(struct gossip_member *member, const struct member_wire_s
         found = member_news_next(member, first, MEMBER_NEWS_MAX - n, slots);
     for (size_t i = 0; i < found; i++) {
         const struct member_entry *entry = &member->entries[slots[i]];
-        /* Its own record heads every message anyway. A node at an address may be of an older release. */
-        if (slots[i] == member->self || (to == NULL && entry->about->site != 0))
+        /* Its own record heads every message anyway. */
+        if (slots[i] == member->self)
             continue;
-        pack_entry(member, entry, to, out);
+        pack_entry(member, entry, out);
         n++;
     }
     return n;
@@ -175,9 +166,9 @@ static size_t pack_news(struct gossip_member *member, const struct member_wire_s
 
 /* Records from entry *next on, of those parts whose sums differ. */
 static size_t pack_page(const struct gossip_member *member, const struct member_wire_send *send,
-                        const struct member_entry *to, uint64_t *next, bool *last, struct replica_buffer *out)
+                        uint64_t *next, bool *last, struct replica_buffer *out)
 {
-    const uint64_t *own = member_table_sums_for(member, &send->to), *theirs = send->sums;
+    const uint64_t *own = member->sums, *theirs = send->sums;
     uint64_t at = *next;
     size_t n = 0;
     for (; at < member->entries_n && n < MEMBER_PAGE_MAX; at++) {
@@ -185,7 +176,7 @@ static size_t pack_page(const struct gossip_member *member, const struct member_
         size_t part = entry->about == NULL ? 0 : member_sum_of(&entry->about->store);
         if (entry->about == NULL || at == member->self || own[part] == theirs[part])
             continue;
-        pack_entry(member, entry, to, out);
+        pack_entry(member, entry, out);
         n++;
     }
     *next = at;
@@ -208,7 +199,7 @@ void member_wire_send(struct gossip_member *member, const struct member_wire_sen
     struct replica_buffer payload = {0}, records = {0};
     size_t n;
     assert(!replica_id_is_zero(&send->to) || send->endpoint != NULL);
-    n = page ? pack_page(member, send, to, &message.number, &message.flag, &records)
+    n = page ? pack_page(member, send, &message.number, &message.flag, &records)
              : pack_news(member, send, to, &records);
     assert(n <= MEMBER_PAGE_MAX); /* others read no more */
     message.records = record_items_of(&records, n);

@@ -106,8 +106,6 @@ void quorum_purge_set_count(const struct gossip_quorum *quorum, const struct com
         commit->role != COMMIT_MERGED && !(commit->is_given && commit->tag.action == REPLICA_TAG_CATALOG);
     if (!quorum_purge_has_overtaken(quorum, commit) || REPLICA_MUTANT(STAMP_PASSES_PURGE))
         prepare->purges_n = quorum_purge_count(quorum, &commit->volume);
-    prepare->has_seen = prepare->seen_losses.has_any; /* The losses follow that field. */
-    prepare->seen_purges_n = prepare->purges_n;
 }
 
 int quorum_purge_delays_reload(const struct attached_volume *attached, const struct replica_view *view,

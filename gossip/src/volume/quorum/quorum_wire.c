@@ -44,10 +44,7 @@ void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare
         prepare->has_seen = record_has_field_of(c, REPLICA_PACK_INT, true);
     if (prepare->has_seen)
         replica_codec_uint(c, &prepare->seen_purges_n, UINT64_MAX);
-    if (record_has_field_of(c, REPLICA_PACK_BOOL, prepare->seen_losses.has_any))
-        replica_codec_bool(c, &prepare->seen_losses.has_any);
-    if (prepare->seen_losses.has_any)
-        replica_codec_vector(c, &prepare->seen_losses.vector);
+    /* Release 0.6 reads a boolean and a vector next, so a new field must not be a boolean. */
 }
 
 void quorum_wire_prepared(struct replica_codec *c, struct quorum_prepared *prepared)

@@ -31,8 +31,7 @@ struct quorum_prepare {
     bool has_purges;
     uint64_t purges_n; /* the purges that the writer has applied to its changes */
     bool has_seen;
-    uint64_t seen_purges_n;                /* the purges in the snapshot of a commit without purges_n */
-    struct bucket_seen_losses seen_losses; /* Any losses require has_seen. */
+    uint64_t seen_purges_n; /* the purges in the snapshot of a commit without purges_n */
 };
 void quorum_wire_prepare(struct replica_codec *c, struct quorum_prepare *prepare);
 

@@ -155,7 +155,7 @@ static void log_change(const struct node *node, bool only_dials)
 void node_reach_look(struct node *node)
 {
     const struct gossip_member *member = gossip_peer_member(node->peer);
-    struct gossip_member_record self, anchor = {.generation = 0};
+    struct gossip_member_record self;
     assert(node_loop_is_here(node->loop));
 
     await_address(node);
@@ -164,13 +164,4 @@ void node_reach_look(struct node *node)
     if ((self.site != 0) != node->reach.only_dials)
         log_change(node, self.site != 0);
     node->reach.only_dials = self.site != 0;
-
-    if (gossip_member_find_one_way_anchor(member, &anchor) &&
-        !replica_id_equal(&anchor.store, &node->reach.one_way_anchor))
-        node_log(
-            NODE_LOG_ERROR, "upgrade_needed",
-            "name=\"%s\" version=\"%s\" text=\"this voter cannot serve a node that it cannot connect to; "
-            "upgrade it, or open this node's ports\"",
-            anchor.name, anchor.version);
-    node->reach.one_way_anchor = anchor.store;
 }

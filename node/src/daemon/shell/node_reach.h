@@ -13,7 +13,6 @@ struct node_reach {
 
     /* What the log has said last. */
     bool only_dials;
-    struct replica_id one_way_anchor; /* zero: none */
 };
 
 /* The endpoint that peers should try for a node that is bound to `bound`. A wildcard is replaced by the

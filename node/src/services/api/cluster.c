@@ -324,8 +324,7 @@ static void pack_dials_only(struct api_call *call, struct api_pack *out)
     }
     api_pack_page(out, "dials_only", &call->page);
 
-    if (api_pack_has(out, "upgrade_needed", gossip_member_find_one_way_anchor(member, &record)))
-        api_pack_cstr(out, "upgrade_needed", record.name);
+    (void)api_pack_has(out, "upgrade_needed", false); /* Every member serves a node that only dials out. */
 }
 
 void api_cluster_status(struct api_call *call)

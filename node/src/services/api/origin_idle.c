@@ -135,11 +135,9 @@ void api_origin_idle_note_url(const struct api_call *call, const struct gossip_v
 }
 
 /* The next user of the URL would not give the new volume these options. */
-uint32_t api_origin_idle_features(const struct api_call *call, const struct gossip_origin *origin)
+uint32_t api_origin_idle_features(const struct gossip_origin *origin)
 {
     if (origin->profile[0] != '\0' || origin->is_anonymous || origin->refresh_ms != 0)
-        return 0;
-    if (!gossip_idle_is_supported(gossip_peer_member(api_peer(call))))
         return 0;
     return GOSSIP_IDLE_DISPOSABLE;
 }

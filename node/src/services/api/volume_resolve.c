@@ -129,7 +129,7 @@ static void create_volume(struct api_call *call)
         request->kind = GOSSIP_CONTROL_CREATE;
         request->name = resolving->name;
         if (resolving->needs_volume)
-            request->features |= api_origin_idle_features(call, &request->settings.origin);
+            request->features |= api_origin_idle_features(&request->settings.origin);
         API_AWAIT(call, api_request_await(call, &resolving->request));
     }
 }
@@ -193,18 +193,9 @@ void api_volume_resolve_create(struct api_call *call)
 
 /* Resolving */
 
-/* A directory of a repository gets a volume of its own, so that the rest is not listed. An older node could
- * not use that volume. */
-static void narrow_origin(const struct api_call *call, struct origin_word *word)
+/* A directory of a repository gets a volume of its own, so that the rest is not listed. */
+static void narrow_origin(struct origin_word *word)
 {
-    const struct gossip_member *member = gossip_peer_member(api_peer(call));
-    struct gossip_member_record record;
-    size_t cursor = 0;
-
-    while (gossip_member_next(member, &cursor, &record))
-        if ((record.features & GOSSIP_FEATURE_ORIGIN_TYPES) == 0)
-            return;
-
     if (strlen(word->url) <= GOSSIP_ORIGIN_URL_MAX)
         word->origin_n = strlen(word->url);
 }
@@ -364,7 +355,7 @@ void api_volume_resolve(struct api_call *call)
             return;
         resolving->may_create = resolving->creates && api_volume_origin_is_operator(call);
         if (resolving->may_create)
-            narrow_origin(call, &resolving->word);
+            narrow_origin(&resolving->word);
         generate_name(resolving);
         if (find_volume(call) == NULL)
             API_AWAIT(call, api_task_call(call, update_registry));

@@ -11,24 +11,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ADVICE_OLDER_VOTER                                                                                   \
-    "open the three ports in the firewall of this machine, or upgrade the voters, which then need no open "  \
-    "port on a cache"
-
-/* A voter of release 0.4, which answers only on connections that it has dialled; or NULL. */
-static const struct doctor_peer *find_older_voter(const struct doctor_network *network)
-{
-    for (size_t i = 0; i < network->peers_n; i++)
-        if (network->peers[i].is_voter && !network->peers[i].can_answer)
-            return &network->peers[i];
-    return NULL;
-}
-
-static bool needs_open_ports(const struct doctor_network *network)
-{
-    return network->self.is_voter || find_older_voter(network) != NULL;
-}
-
 static bool has_remote_peer(const struct doctor_network *network)
 {
     for (size_t i = 0; i < network->peers_n; i++)
@@ -110,7 +92,7 @@ static const char *advise_on_own_port(enum doctor_channel channel, enum doctor_d
 /* A cache dials out instead, and nothing depends on the bulk port. */
 static enum doctor_state judge_own_port(const struct doctor_network *network, enum doctor_channel channel)
 {
-    return needs_open_ports(network) && channel != DOCTOR_BULK ? DOCTOR_WRONG : DOCTOR_WARNING;
+    return network->self.is_voter && channel != DOCTOR_BULK ? DOCTOR_WRONG : DOCTOR_WARNING;
 }
 
 /* Returns whether the control port is closed to all witnesses. */
@@ -153,47 +135,7 @@ static bool diagnose_by_own_probe(const struct doctor_network *network, struct d
         if (doctor_network_describe_port(&self->target, &self->reach, channel, port))
             doctor_say(report, "address", judge_own_port(network, channel),
                        advise_on_own_port(channel, self->reach.dials[channel]), "%s", port);
-    return needs_open_ports(network) && doctor_reach_has_failed(self->reach.dials[DOCTOR_CONTROL]);
-}
-
-/* If older voters run and no peer is heard, they cannot dial this node. */
-static bool diagnose_silence(const struct doctor_network *network, struct doctor_report *report)
-{
-    const struct doctor_peer *example = NULL;
-
-    if (network->is_refused)
-        return false;
-    for (const struct doctor_peer *peer = network->peers; peer < network->peers + network->peers_n; peer++) {
-        if (doctor_network_is_heard(peer) || doctor_network_hole(peer) != NULL)
-            return false;
-        if (peer->is_voter && !peer->can_answer && peer->reach.dials[DOCTOR_CONTROL] == DOCTOR_DIAL_OPEN)
-            example = peer;
-    }
-    if (example == NULL)
-        return false;
-
-    doctor_say(
-        report, "address", DOCTOR_WRONG, ADVICE_OLDER_VOTER,
-        "%s is running, but no message of any peer arrives, so they probably cannot connect back to %s",
-        example->name, network->self.target.endpoint);
-    return true;
-}
-
-/* Returns whether that is a fault. */
-static bool diagnose_dialling_cache(const struct doctor_network *network, struct doctor_report *report)
-{
-    const struct doctor_peer *older_voter = find_older_voter(network);
-    const char *endpoint = network->self.target.endpoint;
-    assert(!network->self.is_voter);
-
-    if (older_voter != NULL)
-        doctor_say(report, "address", DOCTOR_WRONG, ADVICE_OLDER_VOTER,
-                   "peers cannot connect to this cache at %s, and the release of voter %s needs that",
-                   endpoint, older_voter->name);
-    else
-        doctor_say(report, "address", DOCTOR_WELL, "",
-                   "this cache only dials out, which is enough: peers cannot connect to %s", endpoint);
-    return older_voter != NULL;
+    return network->self.is_voter && doctor_reach_has_failed(self->reach.dials[DOCTOR_CONTROL]);
 }
 
 /* A witness does not check which node answers, and each site may have a machine with this IPv4 address. The
@@ -227,11 +169,13 @@ bool doctor_address_diagnose(const struct doctor_network *network, struct doctor
     (void)poll_witnesses(network, DOCTOR_CONTROL, &failed_n, &passed_n);
     const bool only_dials = passed_n == 0 && (self->only_dials || failed_n > 0);
 
-    if (only_dials && !self->is_voter)
-        return diagnose_dialling_cache(network, report);
-    if (needs_open_ports(network) && passed_n == 0 && diagnose_listener(network, report))
-        return true;
-    if (diagnose_silence(network, report))
+    if (only_dials && !self->is_voter) {
+        doctor_say(report, "address", DOCTOR_WELL, "",
+                   "this cache only dials out, which is enough: peers cannot connect to %s",
+                   self->target.endpoint);
+        return false;
+    }
+    if (network->self.is_voter && passed_n == 0 && diagnose_listener(network, report))
         return true;
     if (passed_n > 0 && self->is_voter && diagnose_shared_address(self, report))
         return true;

@@ -74,9 +74,6 @@ static void describe_member(struct node *node, const struct gossip_member_record
     peer->is_alive = gossip_member_is_alive(member, &record->store);
     peer->only_dials = record->site != 0;
     peer->is_dialled = peer->is_voter || !peer->only_dials;
-
-    /* The doctor's messages came with the same release as this feature. */
-    peer->can_answer = (record->features & GOSSIP_FEATURE_TWO_WAY) != 0;
 }
 
 /* Draws a uniform sample in one pass (Vitter's algorithm R). */

@@ -196,7 +196,7 @@ static bool has_passed_all(const struct doctor_peer *peer)
 bool doctor_links_diagnose(const struct doctor_network *network, struct doctor_report *report)
 {
     const size_t findings_before = report->n;
-    size_t passed_n = 0, older_n = 0;
+    size_t passed_n = 0;
 
     bool is_parted = diagnose_holes(network, report);
     for (const struct doctor_peer *peer = network->peers; peer < network->peers + network->peers_n; peer++) {
@@ -205,7 +205,6 @@ bool doctor_links_diagnose(const struct doctor_network *network, struct doctor_r
             is_parted |= is_blocked(peer, direction);
         }
         passed_n += has_passed_all(peer);
-        older_n += peer->is_alive && !peer->can_answer;
     }
     diagnose_speeds(network, report);
 
@@ -217,8 +216,5 @@ bool doctor_links_diagnose(const struct doctor_network *network, struct doctor_r
                    "payloads pass on all channels in both directions (tested with %zu of %zu %s)", passed_n,
                    network->members_n > passed_n ? network->members_n : passed_n,
                    replica_plural(network->members_n, "peer", "peers"));
-    else if (older_n > 0)
-        doctor_say(report, "links", DOCTOR_WELL, "",
-                   "no MTU hole was found; payloads can be tested once the peers have been upgraded");
     return is_parted;
 }

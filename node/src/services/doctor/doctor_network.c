@@ -29,9 +29,7 @@ bool doctor_network_is_member(const struct doctor_peer *peer)
 
 bool doctor_network_is_heard(const struct doctor_peer *peer)
 {
-    if (peer->can_answer)
-        return peer->greeting.outcome == DOCTOR_ARRIVED;
-    return peer->is_alive;
+    return peer->greeting.outcome == DOCTOR_ARRIVED;
 }
 
 bool doctor_network_carries(const struct doctor_peer *peer, enum doctor_direction direction)

@@ -35,7 +35,6 @@ struct doctor_peer {
     bool is_voter, is_alive;
     bool only_dials; /* The cluster has found that it cannot be dialled. */
     bool is_dialled; /* Its ports are probed, because they should be open. */
-    bool can_answer; /* Its release knows the doctor's messages. */
 
     struct doctor_reach reach; /* of this node's probe */
     struct doctor_trial greeting;

@@ -207,7 +207,7 @@ static void begin_contact(struct doctor_survey *survey)
         struct doctor_peer *peer = &network->peers[i];
         if (peer->is_dialled)
             survey->probes[i] = doctor_reach_start(&peer->target);
-        if (peer->can_answer)
+        if (doctor_network_is_member(peer))
             begin_trial(survey, peer, &peer->greeting);
     }
 }

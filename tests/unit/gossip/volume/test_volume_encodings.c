@@ -213,14 +213,6 @@ static void quorum_prepare_is_unchanged(void **state)
     assert_int_equal(m.role, 1);
     assert_int_equal(m.has_stamp, false);
     assert_int_equal(m.purges_n, 3);
-    assert_false(m.seen_losses.has_any);
-
-    EXPECT_VOLUME(quorum_wire_prepare, &m,
-                  "9bc410c3559adf4788e12c48d7c7a6755fc5ab0104c401c000c2c4100000000000000000000000000000"
-                  "00000302c39105");
-    assert_int_equal(m.seen_purges_n, 2);
-    assert_true(m.seen_losses.has_any);
-    assert_int_equal(m.seen_losses.vector.since, 5);
 }
 
 static void quorum_prepared_is_unchanged(void **state)

@@ -75,7 +75,6 @@ static void make_healthy(struct doctor_peer *peer, unsigned number)
                                  .is_voter = true,
                                  .is_alive = true,
                                  .is_dialled = true,
-                                 .can_answer = true,
                                  .reach = open,
                                  .seen = open,
                                  .greeting = arrived,
@@ -126,7 +125,6 @@ static void stop_peer(struct doctor_peer *peer)
         (struct doctor_peer){.store = peer->store,
                              .target = peer->target,
                              .is_voter = peer->is_voter,
-                             .can_answer = true,
                              .reach.dials = {DOCTOR_DIAL_REFUSED, DOCTOR_DIAL_REFUSED, DOCTOR_DIAL_REFUSED}};
 }
 
@@ -240,7 +238,7 @@ static void the_word_of_peers_outweighs_the_own_probe(void **state)
     assert_false(says("wrong"));
 }
 
-static void only_a_cache_with_upgraded_voters_may_just_dial_out(void **state)
+static void only_a_cache_may_just_dial_out(void **state)
 {
     (void)state;
 
@@ -251,9 +249,6 @@ static void only_a_cache_with_upgraded_voters_may_just_dial_out(void **state)
     network.self.is_voter = false;
     assert_true(is_healthy());
     assert_true(says("this cache only dials out"));
-
-    network.peers[1].can_answer = false;
-    assert_true(says("the release of voter n2 needs that"));
 }
 
 #define DIAGNOSIS(test) cmocka_unit_test_setup_teardown(test, set_up, tear_down)
@@ -271,7 +266,7 @@ int main(void)
         DIAGNOSIS(distance_and_rate_limits_explain_a_slow_payload),
         DIAGNOSIS(an_offline_cache_is_no_fault_and_an_offline_voter_is_a_warning),
         DIAGNOSIS(the_word_of_peers_outweighs_the_own_probe),
-        DIAGNOSIS(only_a_cache_with_upgraded_voters_may_just_dial_out),
+        DIAGNOSIS(only_a_cache_may_just_dial_out),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

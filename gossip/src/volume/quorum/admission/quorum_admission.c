@@ -207,14 +207,11 @@ static int prove_chunks(const struct gossip_quorum *quorum, struct admission *ad
                         struct gossip_update *update)
 {
     const struct reading reading = {quorum, admission};
-    const struct possession_claim claim = {
-        .contents = quorum->table->contents,
-        .writer = admission->writer.store,
-        .volume = admission->proposal.volume,
-        .sends_halves =
-            !control_feature_is_lacking(quorum->control, &admission->writer.store, GOSSIP_FEATURE_SUPPLIES),
-        .may_read = may_read_content,
-        .context = &reading};
+    const struct possession_claim claim = {.contents = quorum->table->contents,
+                                           .writer = admission->writer.store,
+                                           .volume = admission->proposal.volume,
+                                           .may_read = may_read_content,
+                                           .context = &reading};
     struct possession *possession = &admission->possession;
     for (;;) {
         int rv;

@@ -266,10 +266,6 @@ static int prove_page(struct possession *possession, const struct possession_cla
     if (rv != 0)
         return rv;
 
-    for (uint32_t i = 0; !claim->sends_halves && i < REPLICA_PAGE_CHUNKS; i++)
-        if (has_chunk(&page->by_halves, i))
-            demand_bytes(page, i);
-
     /* The halves come first, because their answer may name a base that has the other chunks. */
     if (count_chunks(&page->by_halves) > 0) {
         request_halves(possession, claim, update);

@@ -34,7 +34,6 @@ struct possession {
 struct possession_claim {
     struct replica_contents *contents;
     struct replica_id writer, volume;
-    bool sends_halves; /* A writer of 0.4 does not. */
     /* Returns 1 if the writer may read the content, 0 if not, or an error. */
     int (*may_read)(const void *context, const struct replica_content_id *content,
                     struct gossip_update *update);

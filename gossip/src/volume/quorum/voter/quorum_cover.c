@@ -229,14 +229,11 @@ static int counts_as_lost(const struct judge *judge, bool *ret_counts)
     *ret_counts = is_excused_from_loss(judge, &loss);
     if (*ret_counts || judge->supply == REPLICA_SUPPLY_SENT)
         return 0;
-    if (judge->proposal == NULL || REPLICA_MUTANT(BUCKET_LOSS_SEEN_BY_DEPS))
-        return has_writer_seen(judge, &judge->delta->deps, &loss, ret_counts);
 
-    /* A writer that gives no supplies names the losses that it has seen, and has uploaded what it could. Its
-     * deps may cover more. */
-    if (!judge->proposal->seen_losses.has_any)
+    /* The deps of a proposal may cover a loss that its writer had not seen when it chose what to upload. */
+    if (judge->proposal != NULL)
         return 0;
-    return has_writer_seen(judge, &judge->proposal->seen_losses.vector, &loss, ret_counts);
+    return has_writer_seen(judge, &judge->delta->deps, &loss, ret_counts);
 }
 
 /* Whether the map shows all locations on which the writer may rely. */

@@ -559,7 +559,6 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     }
     prepare->role = role;
     prepare->has_stamp = asked->has_stamp;
-    prepare->seen_losses = asked->seen_losses;
     prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER;
     prepare->origin = *origin;
     prepare->report_at_ms = 0;

@@ -48,7 +48,6 @@ struct prepare {
     uint64_t reported; /* … of which the writer was told last */
     bool no_space;     /* something of it does not fit here; until a piece comes in again */
     struct replica_limit_check *limit; /* NULL: within the limits */
-    struct bucket_seen_losses seen_losses;
     enum commit_role role;
     bool has_stamp;
     bool may_purge; /* It is a plain commit, and its writer has a voter's credential. */

@@ -14,19 +14,11 @@ struct bucket_upload_progress {
     bool is_moving; /* Data is being transferred, and a transfer that stalls ends with an error of its own. */
 };
 
-/* The lost contents that a writer knew when it chose what to upload. It has uploaded those of them that it has.
- * Only a commit without supplies names them. */
-struct bucket_seen_losses {
-    bool has_any;
-    struct replica_vector vector; /* covers their records */
-};
-
 struct bucket_stage_status {
     bool is_done;
     struct bucket_upload_progress progress;
     /* When it is done: */
     struct replica_vector deps; /* covers the locations on which the commit relies */
-    struct bucket_seen_losses seen_losses;
     bool has_rest;      /* Some new data has to go to the voters. */
     bool has_insisted;  /* A repetition would upload nothing more. */
     int code;           /* of the upload that failed */
@@ -45,8 +37,7 @@ struct quorum_bucket_ops {
     int (*stage_add)(struct bucket_volume *volume, const struct replica_id *commit,
                      const struct replica_content_id *content, const struct replica_content_id *previous);
     int (*stage_start)(struct gossip_bucket *bucket, struct bucket_volume *volume,
-                       const struct replica_id *commit, const struct replica_id *origin,
-                       bool has_older_voters);
+                       const struct replica_id *commit, const struct replica_id *origin);
     bool (*stage_status)(const struct bucket_volume *volume, const struct replica_id *commit,
                          struct bucket_stage_status *ret_status);
     enum replica_supply (*stage_supply)(const struct bucket_volume *volume, const struct replica_id *commit,

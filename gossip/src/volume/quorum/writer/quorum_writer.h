@@ -82,14 +82,11 @@ struct lacking {
 struct commit_upload {
     size_t offset;                     /* The ops before this byte have been added to the stage. */
     uint64_t bytes, total_bytes;       /* its progress */
-    uint64_t steps;                    /* of the replica, while the stage waits for it */
     char *failure;                     /* why it failed, for users; NULL: it did not */
     bool is_complete;                  /* No new data has to go to the voters. */
     bool may_insist;                   /* If the voters have no space, another attempt may upload more. */
     const struct gossip_quorum *asker; /* Not NULL: it has asked a voter for conflicts. */
     bool is_repeating;                 /* The commit has ended, and that attempt follows. */
-    struct bucket_seen_losses seen_losses;
-    bool has_older_voters;  /* One of them ignores supplies, so the ops get none. */
     size_t supplied_offset; /* The ops before this byte are in `supplied`, with their supplies. */
     struct replica_buffer supplied;
     bool is_done;
@@ -205,9 +202,6 @@ int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, str
 /* Continues the upload, and proposes the commit once that has ended. */
 int quorum_writer_build_upload(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                                const struct gossip_quorum_event *event, struct gossip_update *update);
-/* Whether no seat of the volume is known to lack the feature. False if entry is NULL. */
-bool quorum_writer_voters_support(const struct gossip_quorum *quorum, const struct gossip_volume *entry,
-                                  uint32_t feature);
 
 /* quorum_writer_resume.c */
 /* Drives a commit that has its proposal and was stamped earlier, or elsewhere. Errors: CORRUPT, NOMEM. */
@@ -379,8 +373,7 @@ bool quorum_writer_leftover_is_incomplete(const struct commit *commit, const str
 /* The op list has grown from that offset on. Errors: CORRUPT, IO, NOMEM. */
 int quorum_writer_leftover_note_ops(const struct commit *commit, struct replica_view *view, size_t offset);
 /* The op list and the other conditions are complete. Errors: TOOBIG, NOMEM. */
-int quorum_writer_leftover_add_condition(const struct gossip_quorum *quorum, struct commit *commit,
-                                         const struct replica_view *view);
+int quorum_writer_leftover_add_condition(struct commit *commit, const struct replica_view *view);
 /* Whether a commit that fails with that code has to set its changes aside. view may be NULL. */
 bool quorum_writer_leftover_has_lost(const struct commit *commit, const struct replica_view *view, int code);
 /* Does so, after the thaw. Errors: CORRUPT, IO, NOMEM. */

@@ -120,21 +120,6 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
 
 /* BUILDING */
 
-bool quorum_writer_voters_support(const struct gossip_quorum *quorum, const struct gossip_volume *entry,
-                                  uint32_t feature)
-{
-    struct gossip_seats seats;
-
-    if (entry == NULL)
-        return false;
-
-    gossip_configuration_seats(&entry->configuration, &seats);
-    for (size_t i = 0; i < seats.n; i++)
-        if (control_feature_is_lacking(quorum->control, &seats.stores[i], feature))
-            return false;
-    return true;
-}
-
 /* Small contents travel in the commit's record, as long as they fit into it: their voters need not ask for
  * them. */
 struct carry_context {
@@ -212,9 +197,7 @@ static int propose(struct gossip_quorum *quorum, struct commit *commit, struct r
     delta->message = commit->message.text;
     delta->message_size = strlen(commit->message.text);
     delta->user = commit->message.user;
-    /* A voter of 0.4 would drop the mark, and the others would then not recognize their proposal in its delta. */
-    delta->is_background =
-        commit->is_background && quorum_writer_voters_support(quorum, entry, GOSSIP_FEATURE_SUPPLIES);
+    delta->is_background = commit->is_background;
     if (commit->is_given)
         delta->tag = commit->tag;
     delta->op_count = commit->op_count;
@@ -369,7 +352,7 @@ static int start_preparing(struct gossip_quorum *quorum, struct commit *commit, 
         rv = quorum->add_conditions(quorum->add_conditions_context, view, &commit->ops, &commit->conditions);
     }
     if (rv == 0)
-        rv = quorum_writer_leftover_add_condition(quorum, commit, view);
+        rv = quorum_writer_leftover_add_condition(commit, view);
     if (rv == REPLICA_E_TOOBIG)
         return quorum_writer_end_fail(quorum, commit, rv, "the commit has too many conditions", update);
     if (rv == 0)

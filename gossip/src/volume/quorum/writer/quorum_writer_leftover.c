@@ -85,16 +85,10 @@ int quorum_writer_leftover_note_ops(const struct commit *commit, struct replica_
     return replica_view_leftover_note_ops(view, commit->ops.data + offset, commit->ops.size - offset);
 }
 
-int quorum_writer_leftover_add_condition(const struct gossip_quorum *quorum, struct commit *commit,
-                                         const struct replica_view *view)
+int quorum_writer_leftover_add_condition(struct commit *commit, const struct replica_view *view)
 {
     if (commit->leftover_generation == 0 || commit->conditions.size == 0 ||
         REPLICA_MUTANT(LEFTOVER_REVIVE_NAME))
-        return 0;
-
-    /* A voter refuses a proposal with a condition that it does not know. */
-    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
-    if (!quorum_writer_voters_support(quorum, volume, GOSSIP_FEATURE_REMOVALS))
         return 0;
 
     const struct replica_condition condition = replica_view_leftover_condition(view);

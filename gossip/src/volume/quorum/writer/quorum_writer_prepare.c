@@ -26,8 +26,7 @@ void quorum_writer_prepare_send(const struct gossip_quorum *quorum, struct commi
                                      .record = commit->proposal.data,
                                      .record_n = commit->proposal.size,
                                      .has_stamp = !replica_stamp_is_zero(&commit->stamp),
-                                     .origin = commit->origin,
-                                     .seen_losses = commit->upload.seen_losses};
+                                     .origin = commit->origin};
     gossip_seat_set unready = 0;
     struct gossip_seats seats;
     size_t asked = quorum_asked(configuration, &seats);

@@ -106,8 +106,7 @@ static int add_ops(struct gossip_quorum *quorum, struct commit *commit, struct b
     commit->upload.offset = reader.offset;
     if (rv != 0 || reader.offset < reader.size)
         return rv != 0 ? rv : REPLICA_E_AGAIN;
-    return quorum->bucket_ops->stage_start(quorum->bucket, volume, &commit->id, &commit->origin,
-                                           commit->upload.has_older_voters);
+    return quorum->bucket_ops->stage_start(quorum->bucket, volume, &commit->id, &commit->origin);
 }
 
 /* Replaces the op list by one with supplies. Returns AGAIN until that is complete. */
@@ -119,7 +118,7 @@ static int add_supplies(const struct gossip_quorum *quorum, struct commit *commi
         .data = commit->ops.data, .size = commit->ops.size, .offset = upload->supplied_offset};
 
     /* A tag brings no data. */
-    if (upload->has_older_voters || (commit->is_given && commit->tag.action != REPLICA_TAG_NONE))
+    if (commit->is_given && commit->tag.action != REPLICA_TAG_NONE)
         return 0;
 
     for (size_t n = 0; reader.offset < reader.size && n < BUILD_OPS_MAX; n++) {
@@ -161,7 +160,6 @@ static int note_result(struct gossip_quorum *quorum, struct commit *commit, cons
                        const struct bucket_stage_status *status, struct gossip_update *update)
 {
     commit->deps = status->deps;
-    commit->upload.seen_losses = status->seen_losses;
     commit->upload.is_complete = !status->has_rest;
     commit->upload.may_insist = !status->has_insisted && status->code == 0;
     if (status->code == 0)
@@ -189,48 +187,10 @@ int quorum_writer_upload_fail(struct gossip_quorum *quorum, struct commit *commi
     return quorum_writer_end_fail(quorum, commit, code, reason, update);
 }
 
-/* The proposal's deps will cover all commits of former voters, and so their claims. Voters of 0.4 count any
- * such claim, so the stage has to see them all. */
-static bool has_seen_enough(const struct commit *commit, const struct gossip_volume *entry,
-                            const struct replica_vector *seen)
-{
-    if (!commit->upload.has_older_voters || REPLICA_MUTANT(BUCKET_SCAN_BEFORE_CUT))
-        return true;
-    return replica_vector_covers_causes(seen, entry->configuration.minting, &(struct replica_vector){.n = 0},
-                                        &entry->configuration.cut);
-}
-
-/* Errors: AGAIN. */
-static int await_former_voters(struct gossip_quorum *quorum, struct commit *commit,
-                               const struct gossip_volume *entry, struct gossip_update *update)
-{
-    struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
-    if (attached == NULL || has_seen_enough(commit, entry, &replica_volume_state(attached->volume)->applied))
-        return 0;
-    const uint64_t steps = replica_volume_state(attached->volume)->applied_seq + attached->partial_steps;
-    if (steps != commit->upload.steps)
-        commit->progress_at_ms = quorum->time.now_ms;
-    commit->upload.steps = steps;
-    if (!replica_vector_covers(&attached->target, &entry->configuration.cut) ||
-        attached->quiet_until_ms != 0) {
-        (void)replica_vector_join(&attached->target, &entry->configuration.cut);
-        attached->quiet_until_ms = 0;
-        gossip_update_note(update, GOSSIP_NOTE_PULL, &commit->volume, &(struct replica_id){{0}}, NULL);
-    }
-    report(quorum, commit, &(struct bucket_upload_progress){.is_moving = false}, update);
-    return REPLICA_E_AGAIN;
-}
-
 /* Gives the stage its contents. Errors: AGAIN. */
-static int fill_stage(struct gossip_quorum *quorum, struct commit *commit, const struct gossip_volume *entry,
-                      struct bucket_volume *volume, struct gossip_update *update)
+static int fill_stage(struct gossip_quorum *quorum, struct commit *commit, struct bucket_volume *volume,
+                      struct gossip_update *update)
 {
-    if (commit->upload.offset == 0) {
-        commit->upload.has_older_voters =
-            !quorum_writer_voters_support(quorum, entry, GOSSIP_FEATURE_SUPPLIES);
-        if (await_former_voters(quorum, commit, entry, update) != 0)
-            return REPLICA_E_AGAIN;
-    }
     if (commit->upload.offset >= commit->ops.size)
         return 0;
 
@@ -247,15 +207,6 @@ static int finish_stage(struct gossip_quorum *quorum, struct commit *commit,
                         const struct gossip_volume *entry, struct bucket_volume *volume,
                         const struct bucket_stage_status *status, struct gossip_update *update)
 {
-    /* If the voters have changed meanwhile, a new stage follows. */
-    if (!has_seen_enough(commit, entry, &status->deps)) {
-        quorum->bucket_ops->stage_take_back(volume, &commit->id);
-        quorum->bucket_ops->stage_end(quorum->bucket, volume, &commit->id);
-        commit->upload.offset = 0;
-        update->again = true;
-        return REPLICA_E_AGAIN;
-    }
-
     int rv = add_supplies(quorum, commit, volume);
     if (rv == REPLICA_E_AGAIN) {
         commit->progress_at_ms = quorum->time.now_ms;
@@ -288,7 +239,7 @@ int quorum_writer_upload(struct gossip_quorum *quorum, struct commit *commit, st
     if (rv != 0)
         return quorum_writer_end_fail(quorum, commit, rv, reason, update);
 
-    rv = fill_stage(quorum, commit, entry, volume, update);
+    rv = fill_stage(quorum, commit, volume, update);
     if (rv != 0)
         return rv;
 

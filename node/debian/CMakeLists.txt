@@ -10,6 +10,11 @@ install(FILES ${EACH_HAS} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/remora COMPON
 install(FILES ${EACH_HAS} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/libremora-client-dev COMPONENT development EXCLUDE_FROM_ALL)
 install(FILES node.conf DESTINATION /etc/remora COMPONENT remora EXCLUDE_FROM_ALL)
 install(FILES remora.service remora-mountd.service DESTINATION lib/systemd/system COMPONENT remora EXCLUDE_FROM_ALL)
+# The command is also the helper of mount(8), and the generator that orders its mounts.
+file(CREATE_LINK /usr/bin/remora ${CMAKE_CURRENT_BINARY_DIR}/mount.remora SYMBOLIC)
+file(CREATE_LINK /usr/bin/remora ${CMAKE_CURRENT_BINARY_DIR}/remora-generator SYMBOLIC)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/mount.remora DESTINATION sbin COMPONENT remora EXCLUDE_FROM_ALL)
+install(FILES ${CMAKE_CURRENT_BINARY_DIR}/remora-generator DESTINATION lib/systemd/system-generators COMPONENT remora EXCLUDE_FROM_ALL)
 # For the system's Python, which a node does not need. What pip writes beside a package tells fsspec of remora:// URLs.
 set(PYTHON_PACKAGES lib/python3/dist-packages)
 install(DIRECTORY ../python/src/remora DESTINATION ${PYTHON_PACKAGES} COMPONENT remora EXCLUDE_FROM_ALL PATTERN __pycache__ EXCLUDE)

@@ -213,6 +213,7 @@ struct node_mount {
     struct node_mount_options options; /* Their sub-path points into this struct. */
     uint64_t client, setting;          /* as in node_mount_request */
     uint32_t timeout_ms;               /* of the request that begins or ends the mount */
+    int64_t since_ns;                  /* the wall time at which this node began or resumed it */
     char sub[REPLICA_PATH_MAX + 1];
     char volume_name[GOSSIP_VOLUME_NAME_MAX + 1]; /* when it was mounted */
     bool is_lent;                                 /* the view is somebody else's */

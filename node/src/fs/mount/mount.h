@@ -117,6 +117,8 @@ struct node_mount_info {
     const char *outdated_path;  /* of one of them, or ""; borrowed until the next step */
     const char *database;       /* whose transactions each make a commit, or ""; likewise */
     bool is_lent;               /* A client has opened the view, and makes its last commit. */
+    uint64_t device;            /* its st_dev; 0: unknown */
+    uint64_t since_ms;          /* the wall time at which this node began or resumed it */
 };
 /* Those that are mounted. False: there are no more. */
 bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info);

@@ -100,7 +100,7 @@ void mounts_let_go(struct node_mount *mount)
  * the root of a new volume is root's. So all is shown as his. */
 void mounts_show_as_own(struct node_mount_options *options)
 {
-    if (options->fd >= 0 || geteuid() == 0)
+    if (options->fd >= 0 || options->all_users || geteuid() == 0)
         return;
     if (options->uid == NODE_MOUNT_OWNER_ANY)
         options->uid = geteuid();
@@ -128,6 +128,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     mount->setting = request->setting;
     mount->saved.device = request->device;
     mount->timeout_ms = request->timeout_ms;
+    mount->since_ns = mount_inodes_now_ns();
     snprintf(mount->path, sizeof mount->path, "%s", request->path);
     if (options->sub.size > 0)
         memcpy(mount->sub, options->sub.text, options->sub.size);
@@ -200,6 +201,8 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
                                              .options = &mount->options,
                                              .database = mount_database_name(mount),
                                              .is_lent = mount->is_lent,
+                                             .device = mount->saved.device,
+                                             .since_ms = (uint64_t)mount->since_ns / 1000000,
                                              .closed_ms = mount_closed_waited_ms(mount)};
         mount_follow_describe(mount, ret_info);
         mount_outdated_describe(mount, ret_info);

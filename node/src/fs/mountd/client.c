@@ -2,6 +2,7 @@
 #include "fs/mountd/keeper.h"
 #include "fs/mountd/lifeline.h"
 
+#include "platform/process/descriptors.h"
 #include "platform/process/log.h"
 #include "platform/process/thread.h"
 #include "replica/error.h"
@@ -18,12 +19,16 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #define CHECK_MS      200 /* between checks whether the holder is still there */
 #define INHERIT_TRIES 6   /* for a helper that listens and does not answer; each can take ten seconds */
 #define RESTART_S     3   /* how long a node that starts or exits waits for a helper that is restarting too */
+
+/* Covered directories get the places that the holder has beyond NODE_MOUNTS_MAX. */
+#define COVERED_MAX ((size_t)MOUNTD_HELD_MAX - NODE_MOUNTS_MAX)
 
 _Static_assert(sizeof(struct replica_id) == MOUNTD_ID_SIZE, "the wire format");
 
@@ -313,13 +318,57 @@ int mountd_client_hold(const struct mountd_held *held)
     return rv;
 }
 
+/* A covered directory is a deposit of its own, under the inverted id of its mount. Release 0.6 drops such a
+ * deposit, whereas it would refuse to resume a mount that had a further descriptor. */
+static struct replica_id id_of_covered(const struct replica_id *mount)
+{
+    struct replica_id id;
+
+    for (size_t i = 0; i < sizeof id.bytes; i++)
+        id.bytes[i] = (uint8_t)~mount->bytes[i];
+    return id;
+}
+
+static bool is_covered_directory(const struct deposit *deposit)
+{
+    struct stat status;
+
+    return deposit->hold.fds_n == 2 && fstat(deposit->hold.fds[1], &status) == 0 && S_ISDIR(status.st_mode);
+}
+
+void mountd_client_hold_covered(const struct replica_id *id, int fuse, int directory)
+{
+    const struct mountd_held held = {
+        .id = id_of_covered(id), .fuse = fuse, .state = {directory}, .state_n = 1};
+
+    pthread_mutex_lock(&client.lock);
+    const bool has_room = client.deposits.n < 2 * COVERED_MAX;
+    pthread_mutex_unlock(&client.lock);
+
+    if (has_room)
+        (void)mountd_client_hold(&held);
+}
+
+int mountd_client_open_covered(const struct replica_id *id)
+{
+    const struct replica_id covered = id_of_covered(id);
+    int directory = -1;
+
+    pthread_mutex_lock(&client.lock);
+    const struct deposit *deposit = find_deposit(covered.bytes);
+    if (deposit != NULL && is_covered_directory(deposit))
+        directory = fcntl(deposit->hold.fds[1], F_DUPFD_CLOEXEC, 0);
+    pthread_mutex_unlock(&client.lock);
+    return directory;
+}
+
 bool mountd_client_take(struct mountd_held *ret_held)
 {
     struct mountd_message hold;
     bool is_found = false;
     pthread_mutex_lock(&client.lock);
     REPLICA_LIST_EACH (struct deposit, deposit, &client.deposits, link) {
-        if (is_found || !deposit->is_inherited)
+        if (is_found || !deposit->is_inherited || is_covered_directory(deposit))
             continue;
         deposit->is_inherited = false;
         hold = deposit->hold;
@@ -334,7 +383,7 @@ bool mountd_client_take(struct mountd_held *ret_held)
     return true;
 }
 
-void mountd_client_drop(const struct replica_id *id)
+static void drop_deposit(const struct replica_id *id)
 {
     struct mountd_message request = {.packet.kind = MOUNTD_DROP}, reply;
     memcpy(request.packet.id, id->bytes, MOUNTD_ID_SIZE);
@@ -342,6 +391,15 @@ void mountd_client_drop(const struct replica_id *id)
     if (remove_deposit(id->bytes))
         (void)ask_holder(&request, &reply);
     pthread_mutex_unlock(&client.lock);
+}
+
+void mountd_client_drop(const struct replica_id *id)
+{
+    const struct replica_id covered = id_of_covered(id);
+
+    /* In this order, a crash leaves no directory whose descriptor would keep a forgotten mount waiting. */
+    drop_deposit(&covered);
+    drop_deposit(id);
 }
 
 static void inherit_from(int socket, const char *holder)

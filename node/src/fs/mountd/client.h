@@ -36,6 +36,11 @@ int mountd_client_hold(const struct mountd_held *held);
 /* Returns the next mount that the previous process left, or false. The descriptors are returned to the caller, and the mount
  * stays deposited. */
 bool mountd_client_take(struct mountd_held *ret_held);
+/* Deposits the directory that a deposited mount covers, until that mount is dropped. Only the first two dozen
+ * mounts of a node get this. The descriptors are borrowed. */
+void mountd_client_hold_covered(const struct replica_id *id, int fuse, int directory);
+/* Returns a descriptor of that directory to the caller, or -1. */
+int mountd_client_open_covered(const struct replica_id *id);
 /* The holder closes its descriptors of that mount, if it has any. */
 void mountd_client_drop(const struct replica_id *id);
 

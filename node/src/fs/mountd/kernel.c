@@ -32,9 +32,9 @@ int mountd_kernel_open(int directory, const char *path, int flags, uint64_t reso
     return syscalls_openat2(directory, path, flags | O_CLOEXEC, resolve | SYSCALLS_RESOLVE_NO_SYMLINKS);
 }
 
-int mountd_kernel_mount(const char *path, const char *volume, bool read_only, uid_t owner)
+int mountd_kernel_mount_source(const char *path, const char *source, unsigned long flags, uid_t owner)
 {
-    char options[128], source[128];
+    char options[128];
     const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     int error;
     if (fd < 0)
@@ -42,14 +42,20 @@ int mountd_kernel_mount(const char *path, const char *volume, bool read_only, ui
     snprintf(options, sizeof options,
              "fd=%d,rootmode=40000,user_id=%u,group_id=0,default_permissions,allow_other", fd,
              (unsigned)owner);
-    snprintf(source, sizeof source, "remora:%.100s", volume);
-    if (mount(source, path, MOUNTD_KERNEL_TYPE, MS_NOSUID | MS_NODEV | (read_only ? MS_RDONLY : 0),
-              options) == 0)
+    if (mount(source, path, MOUNTD_KERNEL_TYPE, MS_NOSUID | MS_NODEV | flags, options) == 0)
         return fd;
     error = errno;
     close(fd);
     errno = error;
     return -1;
+}
+
+int mountd_kernel_mount(const char *path, const char *volume, bool read_only, uid_t owner)
+{
+    char source[128];
+
+    snprintf(source, sizeof source, "remora:%.100s", volume);
+    return mountd_kernel_mount_source(path, source, read_only ? MS_RDONLY : 0, owner);
 }
 
 /* A second mount of a connection shares the superblock of the first, and so its dentries and inodes

@@ -206,6 +206,16 @@ static bool resembles_origin(const char *text)
                                    strncmp(text, MOUNT_WORDS_SCHEME, strlen(MOUNT_WORDS_SCHEME)) != 0);
 }
 
+static int check_words(struct mount_words *words, char *message)
+{
+    if (words->options.scratch && words->says_commit)
+        return refuse(message, "a scratch mount never commits; omit commit");
+    if (words->options.shared && words->says_success)
+        return refuse(message, "a shared mount commits each closed file, so it cannot wait for the program's "
+                               "success; omit shared or commit=success");
+    return mount_options_check(&words->options, words->url[0] != '\0', message);
+}
+
 static int read_words(const char *text, struct mount_words *ret_words, char *ret_message)
 {
     struct mount_words words = {.options = MOUNT_OPTIONS_DEFAULT};
@@ -235,13 +245,7 @@ static int read_words(const char *text, struct mount_words *ret_words, char *ret
             return code;
         at += n;
     }
-    if (words.options.scratch && words.says_commit)
-        return refuse(ret_message, "a scratch mount never commits; omit commit");
-    if (words.options.shared && words.says_success)
-        return refuse(ret_message,
-                      "a shared mount commits each closed file, so it cannot wait for the program's "
-                      "success; omit shared or commit=success");
-    if (mount_options_check(&words.options, words.url[0] != '\0', ret_message) != 0)
+    if (check_words(&words, ret_message) != 0)
         return REPLICA_E_INVALID;
     *ret_words = words;
     return 0;
@@ -256,4 +260,45 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
     if (rv != 0 && origin_word_is_web(text))
         return refuse(ret_message, "%s", origin_word_parse(text, &(struct origin_word){0}));
     return rv;
+}
+
+/* No directory follows such a source, so a URL may have any colons, and the one after a volume begins its path. */
+static int read_lone_source(const char *source, struct mount_words *words, char *message)
+{
+    char text[PATH_MAX];
+    const char *colon = NULL;
+    size_t sub_n;
+
+    if (origin_word_is(source)) {
+        if (snprintf(words->url, sizeof words->url, "%s", source) >= (int)sizeof words->url)
+            return refuse(message, "\"%.200s\": the URL is too long", source);
+        return 0;
+    }
+
+    if (snprintf(text, sizeof text, "%s:", source) >= (int)sizeof text || read_volume(text, words) == NULL)
+        return refuse(message, "\"%.200s\": expected VOL, VOL:SUB or a URL", source);
+    if (read_source(text, words, &colon, message) != 0)
+        return REPLICA_E_INVALID;
+
+    const char *rest = source + (colon - text);
+    if (rest[0] == ':' && replica_path_canonicalize(rest + 1, strlen(rest + 1), words->sub, &sub_n) != 0)
+        return refuse(message, "\"%.200s\": not a path inside a volume", rest + 1);
+    return 0;
+}
+
+int mount_words_parse_list(const char *source, const char *const *options, size_t options_n,
+                           struct mount_words *ret_words, char ret_message[MOUNT_WORDS_MESSAGE_MAX])
+{
+    struct mount_words words = {.options = MOUNT_OPTIONS_DEFAULT};
+
+    if (read_lone_source(source, &words, ret_message) != 0)
+        return REPLICA_E_INVALID;
+    for (size_t i = 0; i < options_n; i++)
+        if (read_word(options[i], &words, ret_message) != 0)
+            return REPLICA_E_INVALID;
+    if (check_words(&words, ret_message) != 0)
+        return REPLICA_E_INVALID;
+
+    *ret_words = words;
+    return 0;
 }

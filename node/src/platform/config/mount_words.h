@@ -30,5 +30,9 @@ struct mount_words {
 /* Reads text. Returns 0, or REPLICA_E_INVALID with a sentence that names the word and what it should be. */
 int mount_words_parse(const char *text, struct mount_words *ret_words,
                       char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+/* The same for a source, which is VOL[@X][:SUB] or a URL, and options that are given apart, as in /etc/fstab.
+ * The directory stays empty. */
+int mount_words_parse_list(const char *source, const char *const *options, size_t options_n,
+                           struct mount_words *ret_words, char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
 
 #endif

@@ -107,6 +107,8 @@ static const struct api_method METHODS[] = {
     {"view.limits", api_view_limits, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"mount.create", api_mount_create, API_ON_NODE, NODE_RIGHT_READ, true, API_READS, API_AUDIT_ALL},
     {"mount.remove", api_mount_remove, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_REFUSALS},
+    {"mount.open_covered", api_mount_open_covered, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS,
+     API_AUDIT_REFUSALS},
     {"mount.list", api_mount_list, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
     {"fs.stat", api_fs_read_stat, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"fs.list", api_fs_read_list, API_ON_VIEW, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},

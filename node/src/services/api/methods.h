@@ -115,6 +115,7 @@ void api_tag_followers(struct api_call *call);
 void api_mount_create(struct api_call *call);
 void api_mount_remove(struct api_call *call);
 void api_mount_list(struct api_call *call);
+void api_mount_open_covered(struct api_call *call);
 
 /* view_open.c */
 void api_view_open(struct api_call *call);

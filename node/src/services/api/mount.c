@@ -5,6 +5,7 @@
 #include "daemon/audit/audit.h"
 #include "fs/mount/life/temporary.h"
 #include "fs/mount/mount.h"
+#include "fs/mountd/client.h"
 #include "gossip/partial.h"
 #include "replica/tag.h"
 #include "replica/view_sub.h"
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 /* A call that waits for a mount to begin or end. If its client goes before, nothing is mounted, but
  * unmounting goes on. */
@@ -261,6 +263,8 @@ static int get_container_options(struct api_call *call, struct node_mount_reques
     const int code = API_PARAMS(call, API_BOOL("idmap", &options->allows_idmap));
     if (code == 0 && (options->group_writes || options->allows_idmap) && !api_params_has(call, "fd"))
         return api_call_fail(call, REPLICA_E_INVALID, "mount.create: `group_writes` and `idmap` need `fd`");
+    if (code == 0 && options->supervised && !api_params_has(call, "fd"))
+        return api_call_fail(call, REPLICA_E_INVALID, "mount.create: `supervised` needs `fd`");
     if (audit_volumes_has(node_get_audit(api_node(call->api)), &request->volume))
         options->allows_idmap = false;
     return code;
@@ -423,6 +427,32 @@ void api_mount_remove(struct api_call *call)
                        on_mount_progress, reply_unmounted, mounting);
 }
 
+void api_mount_open_covered(struct api_call *call)
+{
+    char path[NODE_MOUNT_PATH_MAX + 1];
+    struct node_mount_info info;
+    int directory = -1;
+
+    if (get_path(call, path) != 0)
+        return;
+    if (call->uid != geteuid()) {
+        api_call_fail(call, REPLICA_E_DENIED, "mount.open_covered: only the node's own user may call it");
+        return;
+    }
+
+    for (size_t i = 0; directory < 0 && node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++)
+        if (strcmp(info.path, path) == 0)
+            directory = mountd_client_open_covered(&info.view);
+    if (directory < 0) {
+        api_call_fail(call, REPLICA_E_NOTFOUND, "%s: the node has not kept a directory beneath a mount there",
+                      path);
+        return;
+    }
+
+    api_pack_uint(&call->result, "fd", 0);
+    api_call_reply_fd(call, directory);
+}
+
 /* Whether the view shows a tag that now names another tree, or has been deleted. */
 static bool has_tag_moved(const struct replica_view_options *options, const struct replica_volume *replica)
 {
@@ -524,6 +554,8 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
     api_pack_cstr(out, "outdated_path", mount->outdated_path);
     api_pack_cstr(out, "database", mount->database);
     api_pack_bool(out, "lent", mount->is_lent);
+    api_pack_uint(out, "device", mount->device);
+    api_pack_uint(out, "since_ms", mount->since_ms);
     api_pack_cstr(out, "follow_state", mount->follow_state);
     api_pack_cstr(out, "follow_problem", mount->follow_problem);
     api_pack_uint(out, "voters", volume == NULL ? 0 : volume->configuration.voters_n);

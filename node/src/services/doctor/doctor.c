@@ -209,8 +209,10 @@ static void look_at_clock(struct doctor_report *report)
                    clock.maxerror / 1000);
 }
 
-static void report_hidden(void *report, const char *text, bool is_misplaced)
+static void report_hidden(void *report, const char *path, const char *text, bool is_misplaced)
 {
+    (void)path;
+
     doctor_say(report, "mounts", is_misplaced ? DOCTOR_WRONG : DOCTOR_WARNING, MOUNT_HIDDEN_ADVICE, "%s",
                text);
 }

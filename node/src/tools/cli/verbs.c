@@ -360,6 +360,8 @@ static const struct cli_option MOUNT[] = {
     {0, "scratch", CLI_FLAG, NULL, CLI_MODE_SCRATCH},
     {0, "uid", CLI_NUMBER, "U", "show all files as owned by this user"},
     {0, "gid", CLI_NUMBER, "G", "show all files as owned by this group"},
+    {0, "all-users", CLI_FLAG, NULL,
+     "admit all users of this machine, each of whom owns the files that they create"},
     {0, "shared", CLI_FLAG, NULL, CLI_MODE_SHARED},
     {0, "cache-time", CLI_TEXT, "DURATION", CLI_MODE_CACHE_TIME ", such as 1s"},
     {0, "commit", CLI_TEXT, "auto|manual", "auto (the default): " CLI_MODE_AUTO "; manual: " CLI_MODE_MANUAL},

@@ -232,11 +232,13 @@ void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, stru
 }
 
 /* Of a directory: the names in it survive a loss of power. Of the root: the volume is committed. If another process has
- * mounted the volume, any directory may be the root that a container sees, and the kernel does not say which. */
+ * mounted the volume, any directory may be the root that a container sees, and the kernel does not say which.
+ * A supervised mount is the machine's own, where databases must not commit at each transaction. */
 void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    const bool is_foreign = mount->options.fd >= 0 && !mount->is_lent && !mount->is_displaced;
+    const bool is_foreign =
+        mount->options.fd >= 0 && !mount->is_lent && !mount->is_displaced && !mount->options.supervised;
     (void)data_only;
     (void)info;
     if (number == MOUNT_ROOT || is_foreign)

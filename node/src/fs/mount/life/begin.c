@@ -75,6 +75,10 @@ static int cover_directory(struct node_mount *mount, int beneath)
     if (code == 0 && !mount->is_lent)
         is_empty = mount_hidden_record(node_get_config(mount->node)->data, mount->path, beneath, was_sealed);
 
+    /* No seal bars writes here, and without root only this descriptor can show them later. */
+    if (code == 0 && needs_writable && beneath >= 0 && mount->has_holder)
+        mountd_client_hold_covered(&mount->origin.view, fuse_session_fd(mount->session), beneath);
+
     /* A directory that had entries before its first mount has another use, and `rm -r` must go on working. */
     if (is_empty || was_sealed)
         mount_seal_apply(beneath, !needs_writable);
@@ -490,6 +494,14 @@ static int check(struct node_mount *mount, bool exists)
                  "again in a moment",
                  mount->path);
         return REPLICA_E_BUSY;
+    }
+    if (mount->options.all_users && mount->options.fd < 0 && geteuid() != 0 && !mountd_client_has_helper()) {
+        snprintf(
+            mount->message, sizeof mount->message,
+            "%s: only root or remora-mountd can mount for all users; run `remora mount` as root, or give "
+            "the node --mountd",
+            mount->path);
+        return REPLICA_E_DENIED;
     }
     if (mount->options.fd >= 0 && !mountd_kernel_is_fuse(mount->options.fd)) {
         snprintf(mount->message, sizeof mount->message, "%s: the descriptor does not refer to /dev/fuse",

@@ -230,8 +230,11 @@ static void run_detach(struct node_job *job)
         return;
     }
     mount->code = mount_point_detach(mount->path, false);
-    if (mount->code != REPLICA_E_BUSY)
+    if (mount->code != REPLICA_E_BUSY) {
+        /* The kernel does not count the users of a container's bind mount. */
+        mount->outlives_path = mount->code == 0 && mount->options.temporary && has_open_files(mount);
         return;
+    }
     mount_flush_pages(mount);
     mount->code = mount_point_detach(mount->path, true);
     mount->outlives_path = mount->code == 0 && mount->options.temporary && is_in_use(mount);

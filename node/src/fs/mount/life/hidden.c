@@ -28,11 +28,12 @@
 /* As it is stored, in a file named after the hash of the path. */
 struct finding {
     char path[NODE_MOUNT_PATH_MAX + 1];
-    char text[NODE_MOUNT_PATH_MAX + 511];
+    char text[MOUNT_HIDDEN_TEXT];
     uint8_t is_misplaced; /* Release 0.5 ends its text in this byte, so it is 0 there. */
 };
 
 struct scan {
+    int64_t since_ms; /* Files that were last changed before this wall time do not count. */
     size_t entries, files;
     bool has_children;
     int64_t first_birth_s; /* of the oldest file */
@@ -49,6 +50,12 @@ static int64_t find_birth_s(const char *path)
     return (status.stx_mask & STATX_BTIME) != 0 ? status.stx_btime.tv_sec : 0;
 }
 
+/* No program can set the change time back, as `cp -p` does with the modification time. */
+static int64_t change_time_ms(const struct stat *status)
+{
+    return (int64_t)status->st_ctim.tv_sec * 1000 + status->st_ctim.tv_nsec / 1000000;
+}
+
 /* Directories do not count: they may be the mount points of inner mounts. */
 static void scan_directory(int directory, struct scan *scan)
 {
@@ -63,6 +70,8 @@ static void scan_directory(int directory, struct scan *scan)
         scan->has_children |= entry->fts_level > FTS_ROOTLEVEL;
         if (entry->fts_info != FTS_F && entry->fts_info != FTS_SL)
             continue;
+        if (change_time_ms(entry->fts_statp) < scan->since_ms)
+            continue;
 
         const int64_t birth_s = find_birth_s(entry->fts_accpath);
         if (scan->files == 0 || birth_s < scan->first_birth_s)
@@ -75,9 +84,10 @@ static void scan_directory(int directory, struct scan *scan)
 }
 
 /* directory: borrowed; it may be -1. */
-static struct scan find_files(const char *path, int directory, struct finding *ret_finding)
+static struct scan find_files_since(const char *path, int directory, int64_t since_ms,
+                                    struct finding *ret_finding)
 {
-    struct scan scan = {0};
+    struct scan scan = {.since_ms = since_ms};
     if (directory < 0)
         return scan;
     scan_directory(directory, &scan);
@@ -89,6 +99,22 @@ static struct scan find_files(const char *path, int directory, struct finding *r
              replica_plural(scan.files, "file is", "files are"), path, scan.names,
              scan.files > NAMES_MAX ? ", ..." : "");
     return scan;
+}
+
+static struct scan find_files(const char *path, int directory, struct finding *ret_finding)
+{
+    return find_files_since(path, directory, MOUNT_HIDDEN_ALL, ret_finding);
+}
+
+bool mount_hidden_find(const char *path, int beneath, int64_t since_ms, char ret_text[MOUNT_HIDDEN_TEXT])
+{
+    struct finding finding;
+
+    if (find_files_since(path, beneath, since_ms, &finding).files == 0)
+        return false;
+
+    snprintf(ret_text, MOUNT_HIDDEN_TEXT, "%s", finding.text);
+    return true;
 }
 
 int mount_hidden_open(const char *path)
@@ -126,6 +152,17 @@ static bool is_still_misplaced(const char *data, const char *path, const struct 
     if (scan->files == 0 || !read_finding(AT_FDCWD, name, &earlier) || stat(name, &record) != 0)
         return false;
     return earlier.is_misplaced != 0 && scan->first_birth_s <= record.st_mtime;
+}
+
+bool mount_hidden_is_misplaced(const char *data, const char *path, int beneath)
+{
+    struct finding finding;
+
+    if (mount_seal_read(beneath) == MOUNT_SEAL_SEALED)
+        return true;
+
+    const struct scan scan = find_files(path, beneath, &finding);
+    return is_still_misplaced(data, path, &scan);
 }
 
 /* If the record cannot be written, the log still has the finding. */
@@ -179,7 +216,7 @@ static void report_left_behind(const char *data, const char *path, mount_hidden_
         close(directory);
 
     if (is_still_misplaced(data, path, &scan))
-        found(context, finding.text, true);
+        found(context, path, finding.text, true);
 }
 
 static void each_recorded(const char *data, mount_hidden_fn found, void *context)
@@ -197,7 +234,7 @@ static void each_recorded(const char *data, mount_hidden_fn found, void *context
             continue;
 
         if (mount_point_is_listed(finding.path))
-            found(context, finding.text, finding.is_misplaced != 0);
+            found(context, finding.path, finding.text, finding.is_misplaced != 0);
         else if (finding.is_misplaced != 0 && !mount_point_is_in_volume(finding.path))
             report_left_behind(data, finding.path, found, context);
     }
@@ -224,7 +261,7 @@ static void each_remembered(const char *data, mount_hidden_fn found, void *conte
         const struct scan scan = find_files(path, directory, &finding);
         const bool is_reported = is_still_misplaced(data, path, &scan);
         if (seal != MOUNT_SEAL_RELEASED && scan.files > 0 && !is_reported)
-            found(context, finding.text, seal == MOUNT_SEAL_SEALED);
+            found(context, path, finding.text, seal == MOUNT_SEAL_SEALED);
         if (directory >= 0)
             close(directory);
     }

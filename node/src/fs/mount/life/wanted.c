@@ -458,6 +458,11 @@ static int add_left(struct mount_wanted *all)
         struct wanted *wanted;
         if (path == NULL || mount_temporary_is_superseded(all->mounts, replica_view_table_at(views, i)))
             continue;
+
+        /* A new mount may be waiting there for this node, and a check of the path would wait with it. */
+        if (mount_stored_options(replica_view_table_at(views, i)).supervised)
+            continue;
+
         wanted = add_wanted(all, path);
         if (wanted == NULL) {
             rv = REPLICA_E_NOMEM;

@@ -2,6 +2,7 @@
 #include "client/client.h"
 #include "client/socket_path.h"
 #include "tools/cli/background/commands.h"
+#include "tools/cli/background/left.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/service.h"
 #include "tools/cli/background/stop.h"
@@ -88,6 +89,8 @@ int cli_verb_down(struct cli *cli)
         code = bring_down(cli, &state);
     if (code == 0 && state.is_service)
         code = background_service_stop(cli, &state);
+    if (code == 0 && cli_flag(cli, "uninstall"))
+        background_left_remove();
 
     background_state_close(&state);
     return code;

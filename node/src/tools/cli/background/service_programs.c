@@ -3,6 +3,7 @@
 #include "tools/cli/background/service_host.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/cluster/become.h"
+#include "tools/cli/fstab/programs.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -15,10 +16,15 @@
 #define COPY_BIN       COPY "/bin"
 #define COPY_LIBEXEC   COPY "/libexec/remora"
 #define COPY_LIBRARIES COPY_LIBEXEC "/lib"
-#define COMMAND_LINK   "/usr/local/bin/remora"
+#define COPY_COMMAND   COPY_BIN "/remora"
 
 #define PACKAGE_BIN  "/usr/bin"
 #define PACKAGE_UNIT "/lib/systemd/system/remora.service"
+
+/* The command under its three names. mount(8) looks for helpers only in /sbin. */
+#define GENERATORS "/usr/local/lib/systemd/system-generators"
+static const char *const LINKS[] = {"/usr/local/bin/remora", "/sbin/" FSTAB_HELPER_NAME,
+                                    GENERATORS "/" FSTAB_GENERATOR_NAME};
 
 static void find_own_directory(char ret_path[PATH_MAX])
 {
@@ -69,11 +75,13 @@ static int copy_libraries(const char *libexec, bool *is_changed)
     return code;
 }
 
-/* The machine's users need the command too. One that the operator has put there stays. */
+/* A file that the operator has put in the place of a link stays. */
 static void link_command(void)
 {
-    if (symlink(COPY_BIN "/remora", COMMAND_LINK) != 0 && errno != EEXIST)
-        cli_warn("cannot create " COMMAND_LINK ": %s; users find the command in " COPY_BIN, strerror(errno));
+    (void)background_service_host_make_directory(GENERATORS);
+    for (size_t i = 0; i < sizeof LINKS / sizeof *LINKS; i++)
+        if (symlink(COPY_COMMAND, LINKS[i]) != 0 && errno != EEXIST)
+            cli_warn("cannot create %s, a link to " COPY_COMMAND ": %s", LINKS[i], strerror(errno));
 }
 
 int background_service_programs_install(bool *is_changed)
@@ -112,9 +120,11 @@ int background_service_programs_install(bool *is_changed)
 
 int background_service_programs_remove(void)
 {
-    char target[PATH_MAX] = "";
+    for (size_t i = 0; i < sizeof LINKS / sizeof *LINKS; i++) {
+        char target[PATH_MAX] = "";
 
-    if (readlink(COMMAND_LINK, target, sizeof target - 1) > 0 && strcmp(target, COPY_BIN "/remora") == 0)
-        (void)unlink(COMMAND_LINK);
+        if (readlink(LINKS[i], target, sizeof target - 1) > 0 && strcmp(target, COPY_COMMAND) == 0)
+            (void)unlink(LINKS[i]);
+    }
     return background_service_host_run(COMMAND("rm", "-rf", "--one-file-system", COPY));
 }

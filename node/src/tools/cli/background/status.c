@@ -6,6 +6,7 @@
 #include "tools/cli/background/beneath.h"
 #include "tools/cli/background/commands.h"
 #include "tools/cli/background/founding.h"
+#include "tools/cli/background/left.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/service.h"
 #include "tools/cli/background/status_mounts.h"
@@ -179,7 +180,9 @@ static int show_status(struct cli *cli, const struct background_state *state)
     if (code == 0)
         background_tokens_check(cli, state, &summary);
     if (code == 0)
-        background_beneath_add(&summary);
+        background_beneath_add(cli, &summary);
+    if (code == 0)
+        background_left_add_lines(cli, &summary);
     if (code == 0 && is_unjoined_cache(state, &summary))
         background_summary_add(&summary.problems, NODE_ADVICE_UNJOINED_CACHE);
     if (own_log != NULL)

@@ -3,9 +3,10 @@
 #include "fs/mount/mount.h"
 #include "platform/process/quote.h"
 #include "replica/plural.h"
+#include "tools/cli/background/left.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/stranded.h"
-#include "tools/cli/background/users.h"
+#include "tools/cli/mount/users.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -63,8 +64,8 @@ static int check_unused(struct stop *stop, const struct cli_value *view)
                                cli_value_bool(mount, "referenced");
 
     const char *path = cli_value_text(mount, "path");
-    char user[BACKGROUND_USER_SIZE] = "a running program";
-    if (!background_users_find(path, stop->pid, user) && !is_of_program)
+    char user[CLI_USER_SIZE] = "a running program";
+    if (!cli_users_find(mount, stop->pid, user) && !is_of_program)
         return 0;
     return cli_fail(CLI_BUSY, "the mount of %s at %s is in use by %s", cli_value_text(mount, "volume"), path,
                     user);
@@ -156,11 +157,14 @@ static int end_process(const struct cli *cli, pid_t pid, bool force)
                         "ends it",
                         (int)pid);
 
-    cli_warn("the node has not stopped in time, and is killed; `remora umount` removes its mounts");
+    cli_warn("the node has not stopped in time, and is killed");
     kill(pid, SIGKILL);
-    if (background_process_await_exit(pid, BACKGROUND_STOP_MS))
-        return 0;
-    return cli_fail(CLI_UNAVAILABLE, "the node (process %d) cannot be killed; its disk may hang", (int)pid);
+    if (!background_process_await_exit(pid, BACKGROUND_STOP_MS))
+        return cli_fail(CLI_UNAVAILABLE, "the node (process %d) cannot be killed; its disk may hang",
+                        (int)pid);
+
+    background_left_name_waiting();
+    return 0;
 }
 
 int background_stop(struct cli *cli, pid_t pid, const char *socket, bool force)
@@ -177,7 +181,11 @@ int background_stop(struct cli *cli, pid_t pid, const char *socket, bool force)
         return cli_fail(code, "the node keeps running; `remora down --force` stops it anyway");
 
     code = end_process(cli, pid, force);
-    if (code == 0)
-        background_stranded_warn(&stop.stranded);
-    return code;
+    if (code != 0)
+        return code;
+
+    background_stranded_warn(&stop.stranded);
+    if (!cli_flag(cli, "uninstall")) /* That removes them. */
+        background_left_name_dead();
+    return 0;
 }

@@ -11,6 +11,7 @@
 #include "tools/cli/background/founding.h"
 #include "tools/cli/background/given.h"
 #include "tools/cli/background/join.h"
+#include "tools/cli/background/left.h"
 #include "tools/cli/background/network.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/service.h"
@@ -245,6 +246,7 @@ static int bring_up(struct up *up)
     if (code != 0)
         return code;
 
+    background_left_await_lines(up->cli);
     code = report_result(up, action, background_state_log(&up->state).text);
     background_join_report(&join);
     return code;

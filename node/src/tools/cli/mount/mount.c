@@ -10,12 +10,13 @@
 #include "fs/mountd/client.h"
 #include "replica/plural.h"
 #include "tools/cli/mount/covered.h"
+#include "tools/cli/mount/dead.h"
 #include "tools/cli/mount/fusermount.h"
 #include "tools/cli/mount/options.h"
+#include "tools/cli/mount/users.h"
 #include "tools/cli/patience.h"
 #include "tools/cli/view.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
@@ -400,20 +401,6 @@ static int create_as_user(struct cli *cli, struct target *target, int fd)
     return error;
 }
 
-static bool is_empty_directory(const char *path)
-{
-    DIR *listing = opendir(path);
-    if (listing == NULL)
-        return false;
-
-    bool is_empty = true;
-    for (const struct dirent *entry = readdir(listing); is_empty && entry != NULL; entry = readdir(listing))
-        is_empty = strcmp(entry->d_name, ".") == 0 || strcmp(entry->d_name, "..") == 0;
-
-    closedir(listing);
-    return is_empty;
-}
-
 /* Mounts with fusermount3, and then with the node. Returns 0 or an exit code, and an error of remora.h in *ret_error. */
 static int cover_as_user(struct cli *cli, struct target *target, int *ret_error)
 {
@@ -422,7 +409,7 @@ static int cover_as_user(struct cli *cli, struct target *target, int *ret_error)
     /* fusermount3 refuses a directory that its user cannot write to. */
     const int beneath = mount_hidden_open(target->path);
     const bool was_sealed = mount_seal_read(beneath) == MOUNT_SEAL_SEALED;
-    const bool is_empty = is_empty_directory(target->path);
+    const bool is_empty = cli_covered_is_empty(target->path);
     mount_seal_lift(beneath);
 
     const int code = cli_fusermount_attach(target->path, target->volume, target->options.read_only, &fd);
@@ -449,6 +436,8 @@ static int mount_target(struct cli *cli, struct target *target)
     if (cli_text(cli, "fuse-fd") != NULL) {
         error = create(cli, target, (int)cli_number(cli, "fuse-fd", 0));
     } else if (is_for_user_to_mount(cli, target)) {
+        if (target->options.all_users)
+            return cli_fail(CLI_DENIED, "only root can mount for all users; repeat this command with sudo");
         const int code = cover_as_user(cli, target, &error);
         if (code != 0)
             return code;
@@ -486,7 +475,7 @@ int cli_verb_mount(struct cli *cli)
         code = make_directory(cli, &target);
 
     /* With --fuse-fd, the directory is already covered, and nobody answers there yet. */
-    const bool hides_files = code == 0 && !cli_flag(cli, "fuse-fd") && cli_covered_has_entries(target.path);
+    const bool hides_files = code == 0 && !cli_flag(cli, "fuse-fd") && cli_covered_has_files(target.path);
     if (code == 0)
         code = mount_target(cli, &target);
     if (code != 0) {
@@ -600,6 +589,23 @@ static bool is_only_sealed(struct cli *cli, const char *path)
     return cli_connect(cli) == 0 && !note_listed_view(cli, path);
 }
 
+/* The node would end the session at once, whereas the programs of its own mounts keep their open files. */
+static int check_unused(struct cli *cli, const char *path)
+{
+    struct cli_value *list = NULL;
+    char user[CLI_USER_SIZE];
+    int code = 0;
+
+    (void)cli_call_try(cli, "mount.list", NULL, &list);
+    CLI_EACH (mount, list, "mounts")
+        if (cli_value_bool(mount, "supervised") && strcmp(cli_value_text(mount, "path"), path) == 0 &&
+            cli_users_find(mount, 0, user))
+            code = cli_fail(CLI_BUSY, "%s is in use by %s; --force unmounts it anyway", path, user);
+
+    cli_value_destroy(&list);
+    return code;
+}
+
 /* The node may stall at any moment, so only child processes make calls into the mount. */
 static int unmount(struct cli *cli, char path[PATH_MAX], bool *ret_is_by_node)
 {
@@ -621,9 +627,15 @@ static int unmount(struct cli *cli, char path[PATH_MAX], bool *ret_is_by_node)
         return abort_silent(path);
     if (state == MOUNT_POINT_SILENT)
         return unmount_silent(path);
+
+    /* To root, the dead mount of another user seems to answer. */
+    if (state == MOUNT_POINT_ANSWERS && geteuid() == 0 && cli_dead_remove(path))
+        return 0;
     if (state != MOUNT_POINT_ANSWERS) /* No node knows of it any more. */
         return state == MOUNT_POINT_DEAD ? refuse_unmounting(path) : 0;
     code = cli_connect(cli);
+    if (code == 0 && !cli_flag(cli, "force"))
+        code = check_unused(cli, path);
     if (code != 0)
         return code;
     note_view(cli, path);

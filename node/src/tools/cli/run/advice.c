@@ -1,5 +1,6 @@
 #include "tools/cli/run/advice.h"
 
+#include "fs/mount/life/hidden.h"
 #include "fs/mount/mount.h"
 #include "platform/process/quote.h"
 #include "replica/plural.h"
@@ -124,16 +125,43 @@ void advice_give(struct cli *cli, const struct mount_words *words, const struct 
                  words->volume);
 }
 
+static void offer_put(const struct mount_words *words, const char *path)
+{
+    offer("`remora put %s %s/. /%s` copies the local files into the volume", words->name,
+          node_quote_path(path).text, words->sub[0] != '\0' ? node_quote_path(words->sub).text : "");
+}
+
 /* A job that has so far saved to the local disk would silently start again without its checkpoints. */
 void advice_tell_covered(const struct mount_words *words, const char *path)
 {
-    if (!cli_covered_has_entries(path))
+    if (!cli_covered_has_files(path))
         return;
 
     cli_warn("%s is not empty, but the program sees only the files of %s there", path, words->volume);
     if (mount_options_publishes(&words->options))
-        offer("`remora put %s %s/. /%s` copies the local files into the volume", words->name,
-              node_quote_path(path).text, words->sub[0] != '\0' ? node_quote_path(words->sub).text : "");
+        offer_put(words, path);
+}
+
+/* A process that the program has not started, such as a tmux server or Docker's daemon, has the plain directory
+ * at that path, and so do the jobs that it starts. */
+void advice_tell_beneath(const struct mount_words *words, const char *path, uint64_t began_ms)
+{
+    char text[MOUNT_HIDDEN_TEXT];
+
+    const int directory = cli_covered_open_plain(path);
+    if (directory < 0)
+        return;
+
+    const bool has_files = mount_hidden_find(path, directory, (int64_t)began_ms, text);
+    close(directory);
+    if (!has_files)
+        return;
+
+    cli_warn("%s. A program outside of this run, such as a job of a running tmux server, has written there; "
+             "start such a job with its own `remora run`",
+             text);
+    if (mount_options_publishes(&words->options))
+        offer_put(words, path);
 }
 
 /* Most failures have other causes, so the logs of jobs do not get this line. */

@@ -10,6 +10,8 @@
 void advice_give(struct cli *cli, const struct mount_words *words, const struct remora_view *view);
 /* For a mount that will cover the local directory at path. */
 void advice_tell_covered(const struct mount_words *words, const char *path);
+/* After the program: warns of local files that have been written there since the run began, which is a wall time. */
+void advice_tell_beneath(const struct mount_words *words, const char *path, uint64_t began_ms);
 /* The program has failed. The node never learns of a write to a read-only mount, so this can only guess. */
 void advice_after_failure(const struct mount_words *words);
 

@@ -77,6 +77,8 @@ static int read_place(const char *text, struct run_place *place)
     size_t n;
     if (mount_words_parse(text, &place->words, message) != 0)
         return cli_fail(CLI_REFUSED, "--volume: %s", message);
+    if (place->words.options.all_users)
+        return cli_fail(CLI_REFUSED, "--volume: only the program sees the mount of a run; omit all-users");
     n = cli_path_after_volume(place->words.volume, &path);
     if (n > 0)
         return cli_fail(CLI_FAILED,
@@ -684,6 +686,9 @@ static int run_command(struct run *run)
         wait_for_node(run);
     for (size_t i = 0; i < run->n && has_run && code == EXIT_FAILURE && !run->cli->quiet; i++)
         advice_after_failure(&run->places[i].words);
+    for (size_t i = 0; i < run->n && has_run; i++)
+        if (!command_place_is_inner(places, i))
+            advice_tell_beneath(&run->places[i].words, run->places[i].place.path, run->began_ms);
 
     if (found.n > 0) {
         published = hand_over(run, &found, code == 0);

@@ -1,0 +1,37 @@
+/* lines: the lines of /etc/fstab that have the type remora. Reading them never waits for their mounts. */
+#ifndef CLI_FSTAB_LINES_H
+#define CLI_FSTAB_LINES_H
+
+#include <limits.h>
+#include <stdbool.h>
+#include <stdio.h>
+
+#define FSTAB_FILE "/etc/fstab"
+
+/*     struct fstab_line line = {0};
+ *     while (fstab_lines_next(&line))
+ *         puts(line.path);
+ *
+ * The strings are valid until the next call. */
+struct fstab_line {
+    const char *source;
+    char path[PATH_MAX]; /* as fstab_lines_resolve makes it, or as it is written if it does not exist */
+    const char *socket;  /* of its node */
+    bool is_at_boot;     /* It lacks noauto. */
+    bool says_shared;    /* It has that option. */
+    bool may_be_late;    /* The machine's local file systems do not wait for it. */
+
+    FILE *file; /* These two are private. */
+    char text[3 * PATH_MAX];
+};
+
+/* Returns false after the last line, and has then closed the file. */
+bool fstab_lines_next(struct fstab_line *line);
+/* Finds the line of a resolved path. The file is closed afterwards. */
+bool fstab_lines_find(const char *path, struct fstab_line *ret_line);
+
+/* Resolves a directory as realpath(3) does, but makes no call into a volume that is mounted there. Returns 0 or
+ * an errno. */
+int fstab_lines_resolve(const char *directory, char ret_path[PATH_MAX]);
+
+#endif

@@ -1,0 +1,190 @@
+#include "tools/cli/mount/users.h"
+
+#include "fs/mount/life/point.h"
+#include "tools/cli/mount/table.h"
+
+#include <dirent.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#define PROC_PATH_SIZE (64 + NAME_MAX)
+
+/* A container sees a mount under another path, but with the same device. */
+struct search {
+    dev_t device;
+    struct cli_table own; /* the caller's mounts */
+    bool seeks_containers;
+    ino_t own_namespace, node_namespace;
+};
+
+static FILE *open_file(pid_t pid, const char *name)
+{
+    char path[PROC_PATH_SIZE];
+
+    snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, name);
+    return fopen(path, "re");
+}
+
+/* Open files */
+
+static bool links_into(const struct search *search, pid_t pid, const char *directory, const char *link)
+{
+    char path[PROC_PATH_SIZE];
+
+    snprintf(path, sizeof path, "/proc/%d/%s/%s", (int)pid, directory, link);
+    return mount_point_find_device(path) == search->device;
+}
+
+static bool works_in(const struct search *search, pid_t pid)
+{
+    char path[PROC_PATH_SIZE];
+
+    snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
+    DIR *descriptors = opendir(path);
+    if (descriptors == NULL)
+        return false;
+
+    const struct dirent *entry;
+    bool is_found = links_into(search, pid, ".", "cwd");
+    while (!is_found && (entry = readdir(descriptors)) != NULL)
+        is_found = links_into(search, pid, "fd", entry->d_name);
+
+    closedir(descriptors);
+    return is_found;
+}
+
+/* Model servers map their weights, and then close the files. */
+static bool maps_from(const struct search *search, pid_t pid)
+{
+    char *line = NULL;
+    size_t size = 0;
+    bool is_found = false;
+
+    FILE *maps = open_file(pid, "maps");
+    if (maps == NULL)
+        return false;
+
+    while (!is_found && getline(&line, &size, maps) > 0) {
+        unsigned major_number, minor_number;
+        /* NOLINTNEXTLINE(cert-err34-c): the kernel writes these numbers. */
+        if (sscanf(line, "%*s %*s %*s %x:%x", &major_number, &minor_number) == 2)
+            is_found = makedev(major_number, minor_number) == search->device;
+    }
+
+    free(line);
+    fclose(maps);
+    return is_found;
+}
+
+/* Bind mounts */
+
+/* Returns 0 if the caller may not inspect the process. */
+static ino_t find_namespace(pid_t pid)
+{
+    char path[PROC_PATH_SIZE];
+    struct stat status;
+
+    snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)pid);
+    return stat(path, &status) == 0 ? status.st_ino : 0;
+}
+
+static dev_t find_parent_device(const struct cli_table *table, const struct cli_table_mount *mount)
+{
+    CLI_TABLE_EACH (parent, table)
+        if (parent->id == mount->parent)
+            return parent->device;
+    return 0;
+}
+
+/* Every new namespace copies all mounts, and so does a container that binds a directory above the mount. Such a
+ * copy has the name of its original, on the same file system, and shows no intent to use the volume. */
+static bool is_copy(const struct search *search, const struct cli_table *table,
+                    const struct cli_table_mount *mount)
+{
+    CLI_TABLE_EACH (original, &search->own)
+        if (original->device == mount->device &&
+            strcmp(basename(original->path), basename(mount->path)) == 0 &&
+            find_parent_device(&search->own, original) == find_parent_device(table, mount))
+            return true;
+    return false;
+}
+
+/* A bind mount never recovers from the end of its session, so it counts even while no file is open in it. */
+static bool has_bound(const struct search *search, pid_t pid)
+{
+    const ino_t namespace = find_namespace(pid);
+    struct cli_table table;
+    bool is_found = false;
+
+    if (namespace == 0 || namespace == search->own_namespace || namespace == search->node_namespace)
+        return false;
+
+    cli_table_read(pid, &table);
+    CLI_TABLE_EACH (mount, &table)
+        is_found |= mount->device == search->device && !is_copy(search, &table, mount);
+    cli_table_close(&table);
+    return is_found;
+}
+
+/* The search */
+
+static void name_process(pid_t pid, const char *place, char ret_user[CLI_USER_SIZE])
+{
+    char name[32] = "a program";
+
+    FILE *comm = open_file(pid, "comm");
+    if (comm != NULL) {
+        (void)!fgets(name, sizeof name, comm);
+        fclose(comm);
+    }
+    snprintf(ret_user, CLI_USER_SIZE, "%.*s (process %d)%s", (int)strcspn(name, "\n"), name, (int)pid, place);
+}
+
+static bool search_processes(const struct search *search, pid_t node, char ret_user[CLI_USER_SIZE])
+{
+    DIR *processes = opendir("/proc");
+    if (processes == NULL)
+        return false;
+
+    const struct dirent *entry;
+    bool is_found = false;
+    while (!is_found && (entry = readdir(processes)) != NULL) {
+        const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (pid <= 0 || pid == node || pid == getpid())
+            continue;
+
+        const bool is_container = search->seeks_containers && has_bound(search, pid);
+        is_found = is_container || works_in(search, pid) || maps_from(search, pid);
+        if (is_found)
+            name_process(pid, is_container ? " in a container" : "", ret_user);
+    }
+
+    closedir(processes);
+    return is_found;
+}
+
+bool cli_users_find(const struct cli_value *mount, pid_t node, char ret_user[CLI_USER_SIZE])
+{
+    struct search search = {.device = (dev_t)cli_value_number(mount, "device"),
+                            .own_namespace = find_namespace(getpid()),
+                            .node_namespace = find_namespace(node)};
+
+    /* An older node does not tell the device. */
+    if (search.device == 0)
+        search.device = cli_table_find_device(cli_value_text(mount, "path"));
+    if (search.device == 0)
+        return false;
+
+    /* The namespace of a run is no container, so only its open files count. */
+    search.seeks_containers = !cli_value_bool(mount, "lent");
+
+    cli_table_read(0, &search.own);
+    const bool is_found = search_processes(&search, node, ret_user);
+    cli_table_close(&search.own);
+    return is_found;
+}

@@ -1,6 +1,7 @@
-/* The input is read as a stored record, and as the words of `run -v`. Options that are accepted must survive
- * being stored. */
+/* The input is read as a stored record, as the words of `run -v`, and as the source and options of a line of
+ * /etc/fstab. Options that are accepted must survive being stored. */
 #include "platform/config/mount_words.h"
+#include "tools/cli/fstab/request.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -29,6 +30,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         check_stored(&options);
     if (mount_words_parse(text, &words, message) == 0)
         check_stored(&words.options);
+
+    struct fstab_request request;
+    char *list = text;
+    const char *source = strsep(&list, " ");
+    if (fstab_request_parse(source, list, &request, message) == 0)
+        check_stored(&request.words.options);
 
     free(text);
     return 0;

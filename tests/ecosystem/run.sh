@@ -20,7 +20,7 @@ others=$PWD/build/ecosystem
 [ -x "$others/bin/helm" ] || micromamba install -y -q -p "$others" -c conda-forge kubernetes-helm
 # The differential test, the abstract suite and the multi-node jobs need the newest versions, also in an environment from an earlier run.
 "$others/bin/python" -m pip install -q --upgrade botocore cryptography fsspec grpcio h5py zarr accelerate lightning jax orbax-checkpoint triton \
-    "ray[tune]" tensorboardX tensorboard mlflow
+    "ray[tune]" tensorboardX tensorboard mlflow duckdb optuna
 
 export REMORA="$PWD/$1/node/remora" PATH="$PATH:$others/bin"
 JOBS="tests/python/test_frameworks.py tests/ecosystem/test_jobs.py tests/ecosystem/test_kernel_cache.py

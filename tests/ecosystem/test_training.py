@@ -20,6 +20,10 @@ def test_a_job_that_overwrites_its_checkpoint_survives_200_kills() -> None:
     run("killed_saves.py")
 
 
+def test_libraries_load_on_another_node_what_they_would_load_from_a_local_disk() -> None:
+    run("library_twins.py")
+
+
 def test_checkpoints_do_not_wait_for_tensorboard() -> None:
     run("beside_tensorboard.py")
 

@@ -40,7 +40,7 @@ class Machine:
         return self
 
     def __exit__(self, *_):
-        self.cut_power()
+        self._end_node()
         self.release_disk()
         subprocess.run(["umount", BOOT_ID], check=True)
 
@@ -60,10 +60,20 @@ class Machine:
     def cut_power(self):
         """The file system drops all that it has not written to the disk, including the end of its journal."""
         disk = os.open(self.disk, os.O_RDONLY)
-        fcntl.ioctl(disk, FS_IOC_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
-        self.node.kill()
-        os.close(disk)
+        try:
+            # If the image were not mounted, the call would shut down the file system of the machine that runs the test.
+            if os.fstat(disk).st_dev not in (os.stat(device).st_rdev for device in self._find_loop_devices()):
+                raise RuntimeError(f"{self.image} is not mounted at {self.disk}")
+            fcntl.ioctl(disk, FS_IOC_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
+        finally:
+            os.close(disk)
+        self._end_node()
 
+    def _find_loop_devices(self):
+        return subprocess.check_output(["losetup", "--noheadings", "--output", "NAME", "--associated", self.image], text=True).split()
+
+    def _end_node(self):
+        self.node.kill()
         self._end_keepers()
         remora.unmount_below(self.node.directory)
 
@@ -73,7 +83,7 @@ class Machine:
             self._end_keepers()
             if f" {self.disk} " in pathlib.Path("/proc/self/mounts").read_text():
                 subprocess.run(["umount", self.disk], capture_output=True, check=False)
-            return not subprocess.check_output(["losetup", "--associated", self.image])
+            return not self._find_loop_devices()
 
         remora.wait_for("the disk stays busy", is_released)
 

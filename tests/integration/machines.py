@@ -103,6 +103,11 @@ class Machine:
         script = f"echo {digit * 32} >/run/machine-id; mount --bind /run/machine-id /etc/machine-id"
         subprocess.run([*self._enter(), "sh", "-ec", script], check=True)
 
+    def rename(self, name: str) -> None:
+        """At once, and for later boots."""
+        self.name = name
+        subprocess.run([*self._enter(), "hostname", name], check=True)
+
     def log_out(self) -> None:
         subprocess.run([*self._enter(), "mv", RUNTIME, "/run/removed"], check=True)
 

@@ -4,6 +4,8 @@ import os
 import subprocess
 import unittest
 
+import remora
+
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
 # The nodes of these releases are refused, but their stores, buckets and commands must still work.
 REFUSED = {name: os.environ.get(f"REMORA_{name.replace('.', '_')}") for name in ("0.2", "0.3", "0.4", "0.5")}
@@ -61,3 +63,17 @@ def work_as_client(program, node):
     run("purge", "c", "/g", "--force")
     run("volume", "gc", "--history", "c")
     assert [one["name"] for one in json.loads(run("cluster", "members", "--json"))["members"]] == [node.name]
+
+
+def own_release():
+    return json.loads(subprocess.run([remora.REMORA, "version", "--json"], capture_output=True, check=True).stdout)["version"]
+
+
+def newer_release():
+    """It has as many characters as this release."""
+    return f"9{own_release()[1:]}"
+
+
+def relabel(program):
+    """Makes a program of this release one of `newer_release`."""
+    program.write_bytes(program.read_bytes().replace(own_release().encode(), newer_release().encode()))

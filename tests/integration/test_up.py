@@ -70,6 +70,23 @@ class Up(MachineTest):
         self.assertIn("no longer has HF_TOKEN", said)
         self.assertNotIn("secret", said)
 
+    def test_the_variables_of_the_nodes_own_endpoints_do_not_reach_it(self) -> None:
+        def variables_after(command: str) -> list[str]:
+            pid = self.json(f"{command}; remora status")["pid"]
+            return sorted(self.sh(f"tr '\\0' '\\n' </proc/{pid}/environ | grep -e ENDPOINT -e _KEY || true").split())
+
+        real = ["AWS_ACCESS_KEY_ID=real", "AWS_ENDPOINT_URL=http://127.0.0.1:9000", "AWS_SECRET_ACCESS_KEY=real"]
+        own = ("AWS_ENDPOINT_URL=http://127.0.0.1:7416 AWS_ENDPOINT_URL_S3=http://localhost:7416/ "
+               "AWS_ACCESS_KEY_ID=remora AWS_SECRET_ACCESS_KEY=own HF_ENDPOINT=http://127.0.0.1:7415")
+        self.sh(f"umask 077; echo {'0' * 40} >secret")
+
+        self.assertEqual(variables_after(f"{' '.join(real)} remora up --s3 7416 --s3-secret secret --s3-source v --hub 7415"), real)
+        self.assertNotIn("--restart", self.sh(f"{own} remora up"))
+        self.assertEqual(variables_after(f"{own} remora up --restart"), real)
+
+        self.assertIn("own endpoint", self.sh(f"remora down; {own} remora up"))
+        self.assertEqual(variables_after("true"), [])
+
     def test_relative_paths_in_variables_keep_their_meaning(self) -> None:
         variables = "AWS_CONFIG_FILE=a:b.ini HF_HOME='~/hub' SSL_CERT_FILE= PATH=venv/bin:$PATH"
         pid = self.json(f"mkdir project; cd project; {variables} remora up")["pid"]

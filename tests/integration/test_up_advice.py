@@ -164,6 +164,23 @@ class Replacing(Growing):
         self.assertEqual([voter["state"] for voter in voters], ["alive"] * 3)
         self.assertIn("control log's offline member", self.first.sh("remora status"))
 
+    def test_a_cache_that_missed_the_replacement_of_its_only_storage_node_rejoins_without_a_false_alarm(self) -> None:
+        caches = [self.add(name) for name in ("hasty", "patient")]
+        for cache in caches:
+            cache.sh(f"{self.invite(self.first)}; remora ls v; remora down")
+        second = self.add("second")
+        second.sh(self.invite(self.first, "--storage"))
+        self.first.sh(f"remora cluster leave {PATIENT}; remora down")
+
+        line = self.invite(second)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            results = list(pool.map(Machine.sh, caches, [line.replace(PATIENT, ""), line]))
+
+        self.assertNotIn("most storage nodes", "".join(results))
+        self.assertNotIn("warning", results[1])
+        for cache in caches:
+            cache.sh(f"remora ls v {PATIENT}")
+
 
 class OneNode(Growing):
     def test_the_dashboard_is_turned_on_by_the_printed_command(self) -> None:

@@ -80,8 +80,28 @@ class Images(Fleet):
         self.cache.name = "renamed"
         self.cache.boot()
 
-        self.cache.sh(re.search("back with: (.*)", self.cache.sh(f"remora up {PATIENT}"))[1])
+        way_back = re.search("back with: (.*)", self.cache.sh(f"remora up {PATIENT}"))[1]
+        self.assertIn(way_back, self.cache.sh("remora status", check=None))
+
+        self.cache.sh(way_back)
         self.assertEqual(self.cache.json("remora wait")["store"], store)
+        self.assertNotIn("earlier store", self.cache.sh("remora status", check=None))
+
+    def test_a_restart_of_a_renamed_machine_is_no_new_boot(self) -> None:
+        for machine in self.first, self.cache:
+            before = machine.json("remora wait")
+            machine.rename(f"renamed-{machine.name}")
+
+            self.assertEqual(machine.json(f"remora up --restart {PATIENT}")["action"], "restarted")
+            machine.sh(f"kill -KILL {machine.json('remora wait')['pid']}; remora up {PATIENT}")
+            self.assertEqual(machine.json("remora wait")["store"], before["store"])
+
+            # The printed command keeps the store at the next boot too.
+            machine.sh(re.search("To keep it, run: (.*)", machine.sh("remora status", check=None))[1])
+            machine.power_off()
+            machine.boot()
+            self.assertEqual(machine.json(f"remora up {PATIENT}; remora wait")["store"], before["store"])
+            self.assertNotIn("host name", machine.sh("remora status", check=None))
 
     def test_a_joined_store_counts_without_its_options(self) -> None:
         store = self.cache.json("remora wait")["store"]
@@ -165,9 +185,38 @@ class SystemNode(machines.MachineTest):
 
     def test_a_private_node_that_exists_keeps_starting(self) -> None:
         self.sh("remora up; remora volume create mine; remora down")
-        self.as_root("remora up")
+        self.as_root("remora up --data /var/lib/remora")
 
         self.sh("remora up; remora ls mine")
+
+
+class OtherUsers(machines.MachineTest):
+    def as_user(self, user: int, script: str, check: int = 0) -> str:
+        self.machine.user = user
+        said = self.sh(f"export HOME=/var/tmp/{user}; mkdir -p $HOME; cd; {script}", check=check, cron=True)
+        self.machine.user = USER
+        return said
+
+    def test_nobody_gets_an_empty_cluster_beside_a_running_node_by_mistake(self) -> None:
+        self.sh("remora up; remora volume create v")
+
+        for user in USER + 1, ROOT:
+            said = self.as_user(user, "remora up --cache-size 1G", check=2)
+            self.assertIn("--system --from-user u", advice(said, "service"))
+            self.assertIn("the user u has a node", self.as_user(user, "remora status", check=3))
+
+            self.assertEqual(self.as_user(user, f"{advice(said, 'empty cluster')} -q; remora volume list"), "")
+            self.as_user(user, "remora down; remora up; remora down")
+
+    def test_root_also_finds_a_stopped_node(self) -> None:
+        self.sh("remora up; remora down")
+        self.machine.power_off()
+        self.machine.boot()
+
+        self.assertIn("the user u has a node", self.as_user(ROOT, "remora up", check=2))
+
+        self.sh("rm -r .local")
+        self.as_user(ROOT, "remora up")
 
 
 if __name__ == "__main__":

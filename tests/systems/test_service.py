@@ -2,17 +2,14 @@
 
     storage --+-- machine
 
-The user data and the job's unit come from machines.md. The machine downloads the archive in REMORA_PORTABLE.
-Without that variable, it gets the programs of the build, and Debian's libraries."""
+The user data and the job's unit come from machines.md. The machine downloads the archive of release_files.py."""
 import functools
 import http.server
 import json
-import os
 import pathlib
 import re
 import shutil
 import subprocess
-import tarfile
 import tempfile
 import threading
 import unittest
@@ -21,11 +18,11 @@ import roots
 import booted
 import guides
 import networks
+import release_files
 import remora
 
 GUIDE = "guides/machines.md"
 ARCHIVE_URL = "https://files.example.com/remora.tar.gz"
-LIBRARIES = ["libczmq4", "libexpat1", "libjansson4", "libleveldb1d", "libmicrohttpd12", "libxxhash0"]
 HOME = f"/home/{roots.USER}"
 UNPACKED = "/opt/remora-*/bin/remora"
 AWKWARD_PATH = '/srv/a b%n$HOME"\\é'  # Units have their own syntax for each of these.
@@ -72,21 +69,6 @@ def example(heading, language, replace=None):
     return guides.substitute(text, replace)
 
 
-def provide_archive(path):
-    if "REMORA_PORTABLE" in os.environ:
-        [archive] = roots.FILES.glob("*.tar.gz")
-        path.symlink_to(archive.resolve())
-        return
-
-    build = pathlib.Path(remora.REMORA).parent
-    with tarfile.open(path, "w:gz", compresslevel=1) as archive:
-        for name in "bin/remora", "bin/remora-mountd", "libexec/remora/remora-node":
-            stripped = path.with_name("stripped")
-            subprocess.run(["strip", "-o", stripped, build / os.path.basename(name)], check=True)
-            archive.add(stripped, f"remora-build/{name}")
-        archive.add(__file__, "remora-build/libexec/remora/lib/libexample.so.1")
-
-
 class QuietFiles(http.server.SimpleHTTPRequestHandler):
     def log_message(self, *_):
         pass
@@ -97,7 +79,7 @@ class Service(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.image = cls.enterClassContext(roots.fresh(12))
-        cls.image.install(*booted.PACKAGES, *([] if "REMORA_PORTABLE" in os.environ else LIBRARIES))
+        cls.image.install(*booted.PACKAGES, *release_files.PACKAGES)
         (cls.image.path / "usr/local/bin/python").symlink_to("/usr/bin/python3")
 
     def setUp(self):
@@ -113,7 +95,7 @@ class Service(unittest.TestCase):
 
     def serve_archive(self):
         directory = pathlib.Path(self.enterContext(remora.scratch()))
-        provide_archive(directory / "remora.tar.gz")
+        release_files.provide_archive(directory).rename(directory / "remora.tar.gz")
 
         with self.storage.host.inside():
             server = http.server.HTTPServer((self.storage.host.address, 0), functools.partial(QuietFiles, directory=directory))
@@ -254,6 +236,17 @@ class Service(unittest.TestCase):
         self.assertNotEqual(self.status()["data"], data)
         self.machine.log_in("remora run -v runs:/runs:create -- sh -c 'echo 7 >/runs/last.pt'")
         self.assertEqual(self.published_step(), 7)
+
+    def test_a_renamed_cache_keeps_its_store_and_its_mounts_across_a_crash(self):
+        self.launch_with_user_data("gpu1", self.invite())
+        self.machine.log_in("remora volume create runs; remora mount runs runs --commit manual; echo work >runs/last.pt")
+        data = self.status()["data"]
+
+        self.machine.run("hostnamectl set-hostname gpu7")
+        self.crash_node()
+        self.assertEqual(self.machine.log_in("cat runs/last.pt"), "work\n")
+        self.assertEqual(self.status()["data"], data)
+        self.assertIn("the host name has changed", self.machine.run("remora status"))
 
     def test_the_image_of_a_storage_node_stops_until_it_gets_a_token(self):
         self.launch_with_user_data("store2", self.invite("--storage"))

@@ -142,7 +142,8 @@ static int print_effective(const struct node_config *config, const struct node_c
                       field_bool("default_data", strcmp(config->data, defaults->data) == 0),
                       field_if(has_own_socket, field_text("socket", config->socket)),
                       field_bool("hides_private", hides_private), field_bool("has_key", config->key != NULL),
-                      field_bool("joins", config->join_n > 0 && config->expect == 0)));
+                      field_bool("joins", config->join_n > 0 && config->expect == 0),
+                      field_text("s3", config->s3.address), field_text("hub", config->hub.address)));
 
     const bool is_written = !packed.failed && fwrite(packed.data, packed.size, 1, stdout) == 1;
     replica_buffer_close(&packed);

@@ -15,6 +15,7 @@ struct checking {
     bool read_only;
     struct node_keyring *given;
     struct gossip_rpc_call fetch;
+    uint64_t epoch; /* of the control log's voters that `fetch` asks */
     uint64_t until_ms;
 };
 
@@ -72,6 +73,25 @@ static int read_checking(struct api_call *call, struct checking *checking)
     return REPLICA_E_DENIED;
 }
 
+/* A node that was away may learn only now that the voters have changed. Returns false if it has failed the call. */
+static bool ask_current_voters(struct api_call *call, struct checking *checking)
+{
+    const struct gossip_revocation *revocation = gossip_peer_revocation(api_peer(call));
+    const uint64_t epoch = gossip_control_members(revocation->rpc->control)->epoch;
+
+    if (checking->fetch.n > 0 && checking->epoch == epoch)
+        return true;
+
+    gossip_rpc_close(&checking->fetch);
+    checking->epoch = epoch;
+    checking->fetch = (struct gossip_rpc_call){.id = node_keyring_lineage(checking->given, 0)->keys[0].id};
+    if (gossip_revocation_fetch(revocation, &checking->fetch) == 0)
+        return true;
+
+    api_call_fail(call, REPLICA_E_NOMEM, NULL);
+    return false;
+}
+
 /* A node that is new or was away lacks revocations, so it fetches them before it accepts a credential. */
 void api_key_check(struct api_call *call)
 {
@@ -82,11 +102,8 @@ void api_key_check(struct api_call *call)
             !check_given(call, checking))
             return;
         checking->until_ms = node_now_ms() + (call->timeout_ms != 0 ? call->timeout_ms : FETCH_TIMEOUT_MS);
-        checking->fetch.id = node_keyring_lineage(checking->given, 0)->keys[0].id;
-        if (gossip_revocation_fetch(revocation, &checking->fetch) != 0) {
-            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+        if (!ask_current_voters(call, checking))
             return;
-        }
         while (!gossip_revocation_has_fetched(revocation, &checking->fetch)) {
             if (node_now_ms() >= checking->until_ms) {
                 api_call_fail(
@@ -95,6 +112,8 @@ void api_key_check(struct api_call *call)
                 return;
             }
             API_AWAIT(call, api_task_sleep(call, FETCH_POLL_MS));
+            if (!ask_current_voters(call, checking))
+                return;
         }
         if (check_given(call, checking))
             api_call_reply_nil(call);

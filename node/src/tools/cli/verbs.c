@@ -51,6 +51,8 @@ static const struct cli_option UP[] = {
     {0, "unset", CLI_TEXT, "NAME", "forget a remembered option (repeatable)"},
     {0, "system", CLI_FLAG, NULL,
      "as root: install it as the machine's systemd service; --allow admits users"},
+    {0, "from-user", CLI_TEXT, "USER", "with --system: make that user's stopped node the service"},
+    {0, "downgrade", CLI_FLAG, NULL, "allow this release to replace a newer one"},
     {0, "prepare", CLI_TEXT, "MACHINE", "for that service: check before each start whether this is an image"},
     END,
 };

@@ -55,6 +55,7 @@ static void consider_machine(void *context, const struct background_state *other
     search->found.kind = is_cache ? BACKGROUND_EARLIER_CACHE : BACKGROUND_EARLIER_STORAGE;
     snprintf(search->found.machine, sizeof search->found.machine, "%s", other->machine);
     snprintf(search->found.directory.text, sizeof search->found.directory.text, "%s", other->directory);
+    snprintf(search->found.data.text, sizeof search->found.data.text, "%s", data);
 }
 
 struct background_earlier background_continuity_find(const struct background_state *state)
@@ -261,4 +262,45 @@ int background_continuity_avoid_store(const struct background_state *state,
         "and its uncommitted changes back with: %s",
         search.data, search.found.machine, background_continuity_way_back(state, &search.found).text);
     return background_options_set(options, "data", name_successor(state, search.data, &search.found).text);
+}
+
+/* Status */
+
+static void note_renaming(const struct background_state *state, struct background_topic *notes)
+{
+    struct background_earlier present = {.kind = BACKGROUND_EARLIER_NONE};
+    struct background_state next;
+
+    if (!background_state_find_next_name(state, &next))
+        return;
+
+    snprintf(present.directory.text, sizeof present.directory.text, "%s", state->directory);
+    background_summary_add(
+        notes,
+        "the host name has changed, so after its next boot this machine counts as a copy, and "
+        "leaves this store. To keep it, run: %s",
+        background_continuity_way_back(&next, &present).text);
+}
+
+static void note_earlier_store(const struct background_state *state, struct background_topic *notes)
+{
+    const struct background_earlier earlier = background_continuity_find(state);
+    const char *data = background_options_get(&state->remembered, "data");
+
+    if (earlier.kind != BACKGROUND_EARLIER_CACHE || data == NULL)
+        return;
+    if (strcmp(earlier.data.text, data) == 0 || !background_store_exists(earlier.data.text))
+        return;
+
+    background_summary_add(
+        notes,
+        "%s is the earlier store of %s; delete it if this machine is a copy. If it was only "
+        "renamed, get its uncommitted changes back with: %s",
+        earlier.data.text, earlier.machine, background_continuity_way_back(state, &earlier).text);
+}
+
+void background_continuity_add_notes(const struct background_state *state, struct background_topic *notes)
+{
+    note_renaming(state, notes);
+    note_earlier_store(state, notes);
 }

@@ -2,11 +2,13 @@
  *
  * It is a copy of that machine's image, or that machine under a new host name or machine id. Only the operator
  * knows which, and a store is a node's identity, which two machines must never share. So the store stays
- * untouched: a cache's successor joins with a new one, and that of a storage node stops (founding.h). */
+ * untouched: a cache's successor joins with a new one, and that of a storage node stops (founding.h).
+ * None of this applies to a restart within one boot (boot.h). */
 #ifndef CLI_BACKGROUND_CONTINUITY_H
 #define CLI_BACKGROUND_CONTINUITY_H
 
 #include "tools/cli/background/state.h"
+#include "tools/cli/background/summary.h"
 
 enum background_earlier_kind {
     BACKGROUND_EARLIER_NONE,      /* No other machine in this home directory is in a cluster. */
@@ -19,6 +21,7 @@ struct background_earlier {
     enum background_earlier_kind kind;
     char machine[BACKGROUND_MACHINE_SIZE];
     struct background_path directory; /* of its state */
+    struct background_path data;      /* its store; only background_continuity_find sets it */
 };
 
 struct background_way_back {
@@ -44,5 +47,8 @@ int background_continuity_inherit(const struct background_state *state, struct b
 int background_continuity_avoid_store(const struct background_state *state,
                                       const struct background_options *given,
                                       struct background_options *options);
+
+/* For `status`: says if the next boot will leave this node's store, or an earlier boot has left another one. */
+void background_continuity_add_notes(const struct background_state *state, struct background_topic *notes);
 
 #endif

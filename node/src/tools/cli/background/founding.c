@@ -3,7 +3,10 @@
 #include "backends/store/departure.h"
 #include "platform/process/quote.h"
 #include "tools/cli/background/continuity.h"
+#include "tools/cli/background/neighbours.h"
 #include "tools/cli/background/process.h"
+#include "tools/cli/background/service.h"
+#include "tools/cli/background/service_programs.h"
 #include "tools/cli/background/store.h"
 #include "tools/cli/background/system_node.h"
 
@@ -196,21 +199,85 @@ static bool find_system_node(const struct background_state *state, const char *s
     return true;
 }
 
+/* `remora down --uninstall` keeps the service's options. */
+static bool find_removed_service(const struct background_state *state, const char *standard,
+                                 struct background_objection *objection)
+{
+    struct background_state service;
+
+    if (geteuid() != 0 || state->is_service || background_store_has_default(state, standard))
+        return false;
+
+    const bool is_found =
+        background_state_read(&service, BACKGROUND_OF_SERVICE) == 0 && service.remembered.n > 0;
+    if (is_found) {
+        add_line(objection, "this machine has had a node as a service, whose options are in %s",
+                 service.directory);
+        add_line(objection, "get it back with `remora up --system`");
+    }
+    background_state_close(&service);
+    return is_found;
+}
+
+/* `settings` are those of background_process_check. A node with a key founds no cluster by itself. */
+static bool would_found_cluster(const struct background_state *state, const struct cli_value *settings)
+{
+    const char *data = cli_value_text(settings, "data");
+
+    if (cli_value_bool(settings, "has_key"))
+        return false;
+    if (cli_value_bool(settings, "default_data"))
+        return !background_store_has_default(state, data);
+    return !background_store_exists(data);
+}
+
+static bool find_neighbour(const struct background_state *state, const struct cli_value *settings,
+                           struct background_objection *objection)
+{
+    struct background_neighbour neighbour;
+
+    if (!would_found_cluster(state, settings) || !background_neighbours_find(state, &neighbour))
+        return false;
+
+    add_line(objection, "the user %s has a node on this machine, and a new node would not have its volumes",
+             neighbour.user);
+    add_line(
+        objection,
+        "to make that node the machine's service, stop it as %s, and run `%s up --system --from-user %s%s`",
+        neighbour.user, background_service_programs_name_command(true).text,
+        node_quote_path(neighbour.user).text, geteuid() == 0 ? "" : " --allow 'all=*'");
+    return true;
+}
+
+/* The settings that a bare `up` would start the first node with. Without the node's program, no node starts. */
+static bool find_defaults(const struct background_state *state, struct cli_value **ret_settings)
+{
+    struct background_options options = {.n = 0};
+
+    int code = state->is_service ? background_service_add_defaults(&options) : 0;
+    if (code == 0)
+        code = background_process_check(&options, ret_settings);
+
+    background_options_close(&options);
+    return code == 0;
+}
+
 static bool find_other_cluster(const struct background_state *state, struct background_objection *objection)
 {
-    const struct background_options none = {.n = 0};
     struct cli_value *defaults = NULL;
 
-    /* Without the node's program, no node starts either. */
-    if (background_process_check(&none, &defaults) != 0)
+    if (!find_defaults(state, &defaults))
         return false;
     const char *standard = cli_value_text(defaults, "data");
 
     const bool is_found =
         find_storage_image(state, objection) || find_earlier_join(state, standard, objection) ||
-        find_renamed_node(state, standard, objection) || find_system_node(state, standard, objection);
+        find_renamed_node(state, standard, objection) || find_system_node(state, standard, objection) ||
+        find_removed_service(state, standard, objection) || find_neighbour(state, defaults, objection);
     if (is_found)
-        add_line(objection, "for a separate, empty cluster, run `remora up --data %s`",
+        add_line(objection, "for a separate, empty cluster, run `%s up %s--data %s`",
+                 state->is_service ? background_service_programs_name_command(true).text : "remora",
+                 state->is_service ? "--system " : "",
                  node_quote_path(background_store_name_own(state, standard).text).text);
 
     cli_value_destroy(&defaults);
@@ -256,6 +323,23 @@ static void warn_of_vanished_store(const struct background_state *state,
                  data);
 }
 
+/* An operator also gives the service a --data only to choose its disk. */
+static void warn_of_neighbour(const struct background_state *state, const struct background_options *options)
+{
+    struct background_neighbour neighbour;
+    const char *data = background_options_get(options, "data");
+
+    if (!state->is_service || state->remembered.n > 0 || data == NULL || background_store_exists(data))
+        return;
+    if (background_options_has(options, "key") || !background_neighbours_find(state, &neighbour))
+        return;
+
+    cli_warn(
+        "the service begins a new, empty cluster, without the volumes of the node of %s; --from-user takes "
+        "over a user's node",
+        neighbour.user);
+}
+
 int background_founding_check(const struct background_state *state, const struct background_options *options,
                               bool is_bare)
 {
@@ -269,5 +353,6 @@ int background_founding_check(const struct background_state *state, const struct
         return background_founding_fail(CLI_REFUSED, &objection);
 
     warn_of_vanished_store(state, options);
+    warn_of_neighbour(state, options);
     return 0;
 }

@@ -7,6 +7,7 @@
  *   a joined machine     under another name in this home directory: an image, or a renaming (continuity.h)
  *   a token or a store   of a join that was never completed or is no longer remembered
  *   a system node        installed, running or stopped (system_node.h)
+ *   another user's node  which the README's first steps have started (neighbours.h)
  *
  * A bare `up` does not bring back a node that has left its cluster either (backends/store/departure.h).
  *

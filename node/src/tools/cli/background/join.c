@@ -16,6 +16,8 @@
 
 #define SUFFIXED_SIZE (PATH_MAX + 16)
 #define MAJORITY_MS   5000 /* for a few handshakes, also with distant nodes */
+/* A node trusts other voters once its own were silent for 30 s, and then has to meet one (control_copy.c). */
+#define SUCCESSION_MS 45000
 
 /* What this machine is before it joins. */
 struct standing {
@@ -282,18 +284,45 @@ int background_join_prepare(struct background_join *join)
     return apply_token(join, &standing);
 }
 
-/* One peer is enough to join, but not to read or commit. key.check needs answers from a majority.
- * A caller who waits for a cluster that is still booting waits for that majority too. */
+/* One peer is enough to join, but not to read or commit. key.check needs answers from a majority. */
+static bool lacks_majority(const struct background_join *join, uint64_t timeout_ms)
+{
+    const struct field *params = FIELDS(field_text("key", join->token.text), field_text("name", "any"),
+                                        field_uint("timeout_ms", timeout_ms));
+
+    return cli_call_try(join->cli, "key.check", params, NULL) == REPLICA_E_UNAVAILABLE;
+}
+
+/* This is how a cluster looks to a machine that was away while all of its voters were replaced. */
+static bool meets_only_other_storage_nodes(struct cli *cli)
+{
+    struct background_summary summary = {.is_managed = true};
+
+    const bool is_so = background_summary_gather(cli, &summary) == 0 && summary.control_online == 0 &&
+                       summary.storage_nodes > 0;
+    background_summary_close(&summary);
+    return is_so;
+}
+
 static void warn_of_minority(const struct background_join *join)
 {
-    const struct field *params =
-        FIELDS(field_text("key", join->token.text), field_text("name", "any"),
-               field_uint("timeout_ms", cli_number(join->cli, "timeout", MAJORITY_MS)));
+    struct cli *cli = join->cli;
 
-    if (cli_call_try(join->cli, "key.check", params, NULL) == REPLICA_E_UNAVAILABLE)
+    /* A caller who waits for a cluster that is still booting waits for the majority too. */
+    if (!lacks_majority(join, cli_number(cli, "timeout", MAJORITY_MS)))
+        return;
+
+    if (!meets_only_other_storage_nodes(cli)) {
         cli_warn(
             "most storage nodes do not answer this machine, so it cannot use volumes yet; `remora doctor` "
             "names them");
+        return;
+    }
+
+    cli_say(cli, "the voters that this machine knew do not answer; if they were replaced, it follows their "
+                 "successors after 30 s");
+    if (cli_flag(cli, "timeout") || lacks_majority(join, SUCCESSION_MS))
+        cli_warn("this machine cannot use volumes yet; `remora doctor` names the voters that it waits for");
 }
 
 void background_join_report(const struct background_join *join)

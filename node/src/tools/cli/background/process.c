@@ -107,7 +107,7 @@ bool background_process_await_exit(pid_t pid, uint64_t timeout_ms)
     return true;
 }
 
-static bool has_command(pid_t pid, const struct background_options *options)
+bool background_process_has_options(pid_t pid, const struct background_options *options)
 {
     struct replica_buffer running = {0}, wanted = {0};
     char *words[WORDS_MAX];
@@ -148,7 +148,7 @@ static bool has_other_program(pid_t pid)
 
 bool background_process_is_current(pid_t pid, const struct background_options *options)
 {
-    return has_command(pid, options) && !has_other_program(pid);
+    return background_process_has_options(pid, options) && !has_other_program(pid);
 }
 
 pid_t background_process_connect(struct cli *cli, const char *socket, int wait_ms)

@@ -27,8 +27,8 @@ int background_process_spawn(const struct background_state *state, const struct 
                              pid_t *ret_pid);
 
 /* Lets the node's program validate the options. *ret_settings is returned to the caller: a map with the
- * effective "data", "socket" (unless it is the default), "default_data", "has_key", "joins" and
- * "hides_private" (files beneath its origin roots). */
+ * effective "data", "socket" (unless it is the default), "default_data", "has_key", "joins",
+ * "hides_private" (files beneath its origin roots), and the addresses "s3" and "hub" if those endpoints are on. */
 int background_process_check(const struct background_options *options, struct cli_value **ret_settings);
 
 /* Connects `cli` if a node accepts within wait_ms, and prints nothing. NULL is the default socket. Returns
@@ -41,6 +41,8 @@ bool background_process_await_exit(pid_t pid, uint64_t timeout_ms);
 
 /* Appends /proc/PID/NAME, and returns whether it could be read. A NUL follows the data. */
 bool background_process_read(pid_t pid, const char *name, struct replica_buffer *out);
+/* Whether the node runs with these options. */
+bool background_process_has_options(pid_t pid, const struct background_options *options);
 /* Whether the node runs the installed program with these options. */
 bool background_process_is_current(pid_t pid, const struct background_options *options);
 /* Whether this command descends from a `remora run`, and so is in its private namespace. */

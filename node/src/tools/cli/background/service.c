@@ -34,6 +34,8 @@ enum background_owner background_service_choose_owner(const struct cli *cli)
 
 int background_service_check_flags(const struct cli *cli)
 {
+    if (cli_flag(cli, "from-user") && !cli_flag(cli, "system"))
+        return cli_fail(CLI_REFUSED, "--from-user makes a user's node the service, so it needs --system");
     if (!cli_flag(cli, "system") && !cli_flag(cli, "uninstall"))
         return 0;
 
@@ -116,6 +118,7 @@ static int adopt_options(struct background_state *state, struct background_state
     if (own->remembered.n == 0)
         return 0;
 
+    memcpy(state->release, own->release, sizeof state->release);
     background_options_unset(&own->remembered, "socket");
     int code = adopt_key(state, own, &own->remembered);
     if (code != 0)

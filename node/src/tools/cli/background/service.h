@@ -5,6 +5,7 @@
  * everything that systemd reads is derived from them, by each `up` and before each start.
  *
  *   service_start.h      installs, starts, and rolls back
+ *   service_takeover.h   makes a user's node the service, and service_move.h moves its store
  *   service_boot.h       the rule for images and missing disks, before each start
  *   service_units.h      the units of node/debian, and the drop-ins that configure them
  *   service_programs.h   a copy of the programs that only root can change

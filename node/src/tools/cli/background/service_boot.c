@@ -50,7 +50,7 @@ static int configure_service(struct background_state *state, struct background_o
     code = background_service_units_install(state, options, &is_changed);
     if (code != 0)
         return code;
-    return background_state_remember(state, options);
+    return background_state_remember_start(state, options);
 }
 
 /* The command that has the lock may be waiting for this very start, and has then applied the rule itself. But

@@ -103,7 +103,7 @@ int background_service_host_make_directory(const char *path)
     return 0;
 }
 
-static bool read_path(const char *path, struct replica_buffer *out)
+bool background_service_host_read(const char *path, struct replica_buffer *out)
 {
     const int fd = open(path, O_RDONLY | O_CLOEXEC);
     if (fd < 0)
@@ -118,8 +118,8 @@ static bool has_bytes(const char *path, const void *data, size_t n)
 {
     struct replica_buffer present = {0};
 
-    const bool is_same =
-        read_path(path, &present) && replica_bytes_compare(present.data, present.size, data, n) == 0;
+    const bool is_same = background_service_host_read(path, &present) &&
+                         replica_bytes_compare(present.data, present.size, data, n) == 0;
     replica_buffer_close(&present);
     return is_same;
 }
@@ -183,7 +183,7 @@ int background_service_host_copy(const char *source, const char *path, mode_t mo
     struct replica_buffer bytes = {0};
     int code;
 
-    if (read_path(source, &bytes))
+    if (background_service_host_read(source, &bytes))
         code = background_service_host_write(path, bytes.data, bytes.size, mode, is_changed);
     else
         code = cli_fail(cli_exit_of_errno(errno), "cannot read %s: %s", source, strerror(errno));

@@ -17,6 +17,9 @@ bool background_service_host_ask(const char *const *words, struct replica_buffer
 /* Creates the directory and its missing parents for all users to enter, whatever the umask is. */
 int background_service_host_make_directory(const char *path);
 
+/* Appends the file. Returns whether it could be read, and otherwise sets errno. */
+bool background_service_host_read(const char *path, struct replica_buffer *out);
+
 /* Both replace the file atomically and durably, unless it has these bytes already. They set *is_changed if
  * they do, and never clear it. */
 int background_service_host_write(const char *path, const void *data, size_t n, mode_t mode,

@@ -1,5 +1,6 @@
 #include "tools/cli/background/service_programs.h"
 
+#include "platform/process/quote.h"
 #include "tools/cli/background/service_host.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/cluster/become.h"
@@ -8,6 +9,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <libgen.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -40,6 +42,29 @@ bool background_service_programs_are_packaged(void)
 
     find_own_directory(own);
     return strcmp(own, PACKAGE_BIN) == 0 && access(PACKAGE_UNIT, F_OK) == 0;
+}
+
+bool background_service_programs_are_own_copy(void)
+{
+    char own[PATH_MAX];
+
+    find_own_directory(own);
+    return strcmp(own, COPY_BIN) == 0;
+}
+
+struct background_command background_service_programs_name_command(bool as_root)
+{
+    const bool uses_sudo = geteuid() == 0 ? getenv("SUDO_USER") != NULL : as_root;
+    const char *prefix = uses_sudo ? "sudo " : "";
+    struct background_command command;
+    char own[PATH_MAX];
+
+    find_own_directory(own);
+    const int n =
+        snprintf(command.text, sizeof command.text, "%s%s/remora", prefix, node_quote_path(own).text);
+    if (n >= (int)sizeof command.text)
+        snprintf(command.text, sizeof command.text, "%s\"$(command -v remora)\"", prefix);
+    return command;
 }
 
 const char *background_service_programs_directory(void)

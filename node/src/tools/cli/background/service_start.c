@@ -79,7 +79,7 @@ static int launch_service(const struct background_service_start *start, enum bac
     code = background_ready_await(start->cli, start->state, &wait);
     if (code != 0)
         return code;
-    return background_state_remember(start->state, start->options);
+    return background_state_remember_start(start->state, start->options);
 }
 
 /* Failing */

@@ -4,8 +4,10 @@
 #include "client/clock.h"
 #include "client/socket_path.h"
 #include "tools/cli/background/environment.h"
+#include "tools/cli/background/own_endpoints.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/ready.h"
+#include "tools/cli/background/release.h"
 #include "tools/cli/background/service_start.h"
 #include "tools/cli/background/stop.h"
 #include "tools/cli/background/store.h"
@@ -25,6 +27,7 @@ struct start {
     unsigned flags;
     struct background_wait wait;
     uint64_t stop_ms;
+    struct cli_value *settings; /* that the options result in */
 
     pid_t previous;                    /* the node that was running, or 0 */
     struct replica_buffer environment; /* of that node; it is never written to a file */
@@ -78,12 +81,11 @@ static int pin_paths(struct start *start, const struct cli_value *settings)
 
 static int complete_options(struct start *start)
 {
-    struct cli_value *settings = NULL;
-
-    int code = background_process_check(start->options, &settings);
+    int code = background_process_check(start->options, &start->settings);
     if (code != 0)
         return code;
 
+    const struct cli_value *settings = start->settings;
     code = pin_paths(start, settings);
     start->keeps_store = has_same_store(start);
     start->wait = (struct background_wait){
@@ -95,7 +97,6 @@ static int complete_options(struct start *start)
         start->wait.has_new_token = true;
         start->wait.must_join = true;
     }
-    cli_value_destroy(&settings);
     return code;
 }
 
@@ -104,7 +105,9 @@ int background_start_pin_paths(struct cli *cli, struct background_state *state,
 {
     struct start start = {.cli = cli, .state = state, .options = options};
 
-    return complete_options(&start);
+    const int code = complete_options(&start);
+    cli_value_destroy(&start.settings);
+    return code;
 }
 
 /* If the previous node hangs, *ret_pid stays untouched, and no other node is left waiting for it. */
@@ -205,7 +208,7 @@ static int await_and_remember(struct start *start)
         return code;
 
     background_system_node_mark(start->options);
-    return background_state_remember(start->state, start->options);
+    return background_state_remember_start(start->state, start->options);
 }
 
 static int launch_or_roll_back(struct start *start, const struct background_launch *launch)
@@ -318,32 +321,73 @@ static int carry_out(struct start *start, enum background_action *action)
     return *action == BACKGROUND_UNCHANGED ? await_and_remember(start) : start_next_node(start);
 }
 
+/* A script that only needs a node must also work in an environment with an older command. */
+static int keep_newer_node(const struct start *start, const struct background_release *release)
+{
+    const bool is_as_wanted =
+        start->previous != 0 && start->cli->remora != NULL && !(start->flags & BACKGROUND_RESTART) &&
+        background_process_has_options(start->previous, start->options) && !is_in_grace_period(start->cli);
+    if (!is_as_wanted)
+        return background_release_refuse(release);
+
+    cli_warn("the node keeps its release %s, because this command has the older " REMORA_VERSION
+             "; --downgrade goes back",
+             release->number);
+    return 0;
+}
+
+/* Whether the next node gets the environment of this command. */
+static bool passes_environment(const struct start *start)
+{
+    if (start->state->is_service)
+        return false;
+    return start->previous == 0 || (start->flags & BACKGROUND_RESTART);
+}
+
+static int apply_options(struct start *start, enum background_action *action)
+{
+    int code = complete_options(start);
+    if (code != 0)
+        return code;
+
+    start->stop_ms = BACKGROUND_STOP_MS + cli_number(start->cli, "timeout", 0);
+    start->previous = find_previous_node(start->cli, start->state);
+    code = refuse_other_node(start);
+    if (code != 0)
+        return code;
+
+    code = background_own_endpoints_hide(start->settings, start->previous, passes_environment(start));
+    if (code != 0)
+        return code;
+
+    const struct background_release release =
+        background_release_find(start->cli, start->state, start->previous != 0);
+    if (background_release_forbids_start(start->cli, &release))
+        return keep_newer_node(start, &release);
+
+    if (start->previous == 0)
+        *action = BACKGROUND_STARTED;
+    else if (needs_restart(start))
+        *action = BACKGROUND_RESTARTED;
+
+    start->wait.pid = start->previous;
+    code = carry_out(start, action);
+    if (code == 0)
+        background_release_tell_change(start->cli, &release);
+    return code;
+}
+
 int background_start(struct cli *cli, struct background_state *state, struct background_options *options,
                      unsigned flags, enum background_action *ret_action)
 {
     struct start start = {.cli = cli, .state = state, .options = options, .flags = flags};
-    enum background_action action = BACKGROUND_RESTARTED;
+    enum background_action action = BACKGROUND_UNCHANGED;
 
     assert(state->lock >= 0);
     assert(options != &state->remembered);
 
-    int code = complete_options(&start);
-    if (code != 0)
-        return code;
-
-    start.stop_ms = BACKGROUND_STOP_MS + cli_number(cli, "timeout", 0);
-    start.previous = find_previous_node(cli, state);
-    code = refuse_other_node(&start);
-    if (code != 0)
-        return code;
-
-    if (start.previous == 0)
-        action = BACKGROUND_STARTED;
-    else if (!needs_restart(&start))
-        action = BACKGROUND_UNCHANGED;
-
-    start.wait.pid = start.previous;
-    code = carry_out(&start, &action);
+    const int code = apply_options(&start, &action);
+    cli_value_destroy(&start.settings);
     replica_buffer_close(&start.environment);
     if (code == 0)
         *ret_action = action;

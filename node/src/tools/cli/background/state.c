@@ -1,5 +1,6 @@
 #include "tools/cli/background/state.h"
 
+#include "tools/cli/background/boot.h"
 #include "tools/cli/background/service.h"
 
 #include <assert.h>
@@ -18,9 +19,59 @@
 
 #define COMMAND_LOCK "command.lock"
 #define NODE_LOCK    "node.lock"
+#define LAST_START   "last-start"
 
 #define FNV_BASIS 2166136261u
 #define FNV_PRIME 16777619u
+
+/* The last start */
+
+/* The file has these fields, one on each line. Both are empty if it is missing. */
+struct last_start {
+    char release[BACKGROUND_RELEASE_SIZE];
+    char boot[BACKGROUND_BOOT_SIZE];
+};
+
+static void read_field(FILE *file, char *ret_field, int size)
+{
+    if (fgets(ret_field, size, file) == NULL)
+        ret_field[0] = '\0';
+    ret_field[strcspn(ret_field, "\n")] = '\0';
+}
+
+static struct last_start read_last_start(const struct background_state *state)
+{
+    struct last_start last = {.release = "", .boot = ""};
+
+    FILE *file = fopen(background_state_path(state, LAST_START).text, "re");
+    if (file == NULL)
+        return last;
+
+    read_field(file, last.release, sizeof last.release);
+    read_field(file, last.boot, sizeof last.boot);
+    fclose(file);
+    return last;
+}
+
+/* A failure is only a warning, because a node must also start on a full disk. */
+static void write_last_start(const struct background_state *state)
+{
+    const struct background_path path = background_state_path(state, LAST_START);
+    const struct background_path temporary = background_state_path(state, LAST_START ".new");
+    const struct last_start last = read_last_start(state);
+    char boot[BACKGROUND_BOOT_SIZE] = "";
+
+    (void)background_boot_name(boot);
+    if (strcmp(last.release, REMORA_VERSION) == 0 && strcmp(last.boot, boot) == 0)
+        return;
+
+    const int fd = open(temporary.text, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (fd < 0 || dprintf(fd, REMORA_VERSION "\n%s\n", boot) < 0 || fsync(fd) != 0 ||
+        rename(temporary.text, path.text) != 0)
+        cli_warn("cannot record the node's release in %s: %s", path.text, strerror(errno));
+    if (fd >= 0)
+        close(fd);
+}
 
 /* The directory */
 
@@ -83,6 +134,72 @@ static const char *find_home(void)
     return NULL;
 }
 
+struct boot_search {
+    char boot[BACKGROUND_BOOT_SIZE];
+    struct background_state *state;
+    char machine[BACKGROUND_MACHINE_SIZE]; /* that has started its node in this boot; "": none */
+};
+
+static void consider_boot(void *context, const struct background_state *other)
+{
+    struct boot_search *search = context;
+    const char *id = strrchr(other->machine, '-');
+
+    /* Only a machine that is being made a new one gets another machine id. */
+    if (id == NULL || strcmp(id, strrchr(search->state->machine, '-')) != 0)
+        return;
+    if (strcmp(read_last_start(other).boot, search->boot) == 0)
+        snprintf(search->machine, sizeof search->machine, "%s", other->machine);
+}
+
+/* All directories have the same path, but for the machine's name at its end. Returns whether the path fits. */
+static bool name_sibling(const struct background_state *state, const char *machine,
+                         struct background_state *other)
+{
+    const int common_n = (int)(strlen(state->directory) - strlen(state->machine));
+
+    if (snprintf(other->machine, sizeof other->machine, "%s", machine) >= (int)sizeof other->machine)
+        return false;
+    return snprintf(other->directory, sizeof other->directory, "%.*s%s", common_n, state->directory,
+                    machine) < (int)sizeof other->directory;
+}
+
+/* Mounts and uncommitted changes wait for the same store while the node restarts. */
+static void keep_name_of_boot(struct background_state *state)
+{
+    struct boot_search search = {.state = state, .machine = ""};
+    struct background_state earlier = *state;
+
+    assert(state->remembered.n == 0);
+
+    if (!background_boot_name(search.boot) || strcmp(read_last_start(state).boot, search.boot) == 0)
+        return;
+
+    background_state_visit_others(state, consider_boot, &search);
+    if (search.machine[0] != '\0' && name_sibling(state, search.machine, &earlier))
+        *state = earlier;
+}
+
+bool background_state_find_next_name(const struct background_state *state, struct background_state *ret_next)
+{
+    char machine[BACKGROUND_MACHINE_SIZE];
+
+    name_machine(machine);
+    if (strcmp(machine, state->machine) == 0)
+        return false;
+
+    *ret_next = (struct background_state){.is_service = state->is_service, .lock = -1};
+    return name_sibling(state, machine, ret_next);
+}
+
+bool background_state_name_directory(uid_t user, const char *home, const char *machine, char *ret_path,
+                                     size_t size)
+{
+    if (home == NULL)
+        return snprintf(ret_path, size, "/var/tmp/remora-%u.%s", (unsigned)user, machine) < (int)size;
+    return snprintf(ret_path, size, "%s/.local/state/remora/%s", home, machine) < (int)size;
+}
+
 static int locate_directory(struct background_state *state, enum background_owner owner)
 {
     const char *home = find_home();
@@ -93,10 +210,10 @@ static int locate_directory(struct background_state *state, enum background_owne
 
     if (state->is_service)
         snprintf(state->directory, size, BACKGROUND_SERVICE_STATES "/%s", state->machine);
-    else if (home == NULL)
-        snprintf(state->directory, size, "/var/tmp/remora-%u.%s", (unsigned)geteuid(), state->machine);
-    else if (snprintf(state->directory, size, "%s/.local/state/remora/%s", home, state->machine) >= (int)size)
+    else if (!background_state_name_directory(geteuid(), home, state->machine, state->directory, size))
         return cli_fail(CLI_REFUSED, "the path of the home directory is too long");
+
+    keep_name_of_boot(state);
     return 0;
 }
 
@@ -172,7 +289,13 @@ static int lock_commands(struct background_state *state, int operation)
 static int read_remembered(struct background_state *state)
 {
     const struct background_path path = background_state_path(state, BACKGROUND_OPTIONS_FILE);
-    return background_options_read(&state->remembered, path.text);
+
+    const int code = background_options_read(&state->remembered, path.text);
+    if (code != 0 || state->remembered.n == 0)
+        return code;
+
+    memcpy(state->release, read_last_start(state).release, sizeof state->release);
+    return 0;
 }
 
 static int open_state(struct background_state *state, enum background_owner owner, int operation)
@@ -262,19 +385,12 @@ bool background_state_find_newest(const struct background_state *state, const ch
     return is_found;
 }
 
-/* All directories have the same path, but for the machine's name at its end. */
 static bool read_other_state(const struct background_state *state, const char *machine,
                              struct background_state *other)
 {
-    const int common_n = (int)(strlen(state->directory) - strlen(state->machine));
     struct stat status;
 
-    if (machine[0] == '.' || strcmp(machine, state->machine) == 0)
-        return false;
-    if (snprintf(other->machine, sizeof other->machine, "%s", machine) >= (int)sizeof other->machine)
-        return false;
-    if (snprintf(other->directory, sizeof other->directory, "%.*s%s", common_n, state->directory, machine) >=
-        (int)sizeof other->directory)
+    if (machine[0] == '.' || strcmp(machine, state->machine) == 0 || !name_sibling(state, machine, other))
         return false;
 
     /* Any user can take a name in /var/tmp. */
@@ -339,6 +455,14 @@ int background_state_remember(struct background_state *state, const struct backg
 
     background_options_close(&state->remembered);
     return background_options_merge(&state->remembered, options);
+}
+
+int background_state_remember_start(struct background_state *state, const struct background_options *options)
+{
+    const int code = background_state_remember(state, options);
+    if (code == 0)
+        write_last_start(state);
+    return code;
 }
 
 /* The node */

@@ -1,7 +1,9 @@
 /* state: the private directory of this user's background node on this machine,
- * ~/.local/state/remora/MACHINE. Its path depends on no variable that a cron job lacks.
+ * ~/.local/state/remora/MACHINE. Its path depends on no variable that a cron job lacks. A machine that is renamed
+ * keeps the MACHINE of its node until its next boot.
  *
  *   options        the options of the last successful start
+ *   last-start     the release and the boot (boot.h) of that start
  *   token-ID.key   a token with which this machine has joined, or has tried to
  *   tokens         copies of the tokens that it has issued or joined with (tokens.h)
  *   node.log       the node's output; node.log.1 has the older part
@@ -19,6 +21,7 @@
 
 #define BACKGROUND_MACHINE_SIZE 80 /* a host name, and a hash of the machine id */
 #define BACKGROUND_NAME_SIZE    64 /* of a file in the directory */
+#define BACKGROUND_RELEASE_SIZE 32
 
 #define BACKGROUND_OPTIONS_FILE "options"
 #define BACKGROUND_LOG_FILE     "node.log"
@@ -32,6 +35,7 @@ struct background_state {
     char machine[BACKGROUND_MACHINE_SIZE];
     char directory[PATH_MAX - BACKGROUND_NAME_SIZE];
     struct background_options remembered;
+    char release[BACKGROUND_RELEASE_SIZE]; /* of the last start; "": unknown */
     int lock; /* of command.lock, or -1 */
 };
 
@@ -50,6 +54,13 @@ void background_state_close(struct background_state *state);
 
 /* The images of containers usually have no /etc/machine-id, or an empty one. */
 bool background_state_has_machine_id(void);
+
+/* Formats the directory of any user. `home` is NULL for a user without one. Returns whether the path fits. */
+bool background_state_name_directory(uid_t user, const char *home, const char *machine, char *ret_path,
+                                     size_t size);
+/* Returns whether the host name has changed since the node's start in this boot. *ret_next then has the name and
+ * the directory that the machine will have after its next boot, and needs no closing. */
+bool background_state_find_next_name(const struct background_state *state, struct background_state *ret_next);
 
 struct background_path background_state_path(const struct background_state *state, const char *name);
 /* Where a message sends its reader for the node's log. For the service, that is a command. */
@@ -70,6 +81,8 @@ const char *background_state_socket(const struct background_state *state, const 
 bool background_state_is_meant(const struct background_state *state, const char *socket);
 /* Saves the options for later commands. The state must be locked. */
 int background_state_remember(struct background_state *state, const struct background_options *options);
+/* The same for a start of the node, which also records this command's release and this boot. */
+int background_state_remember_start(struct background_state *state, const struct background_options *options);
 
 /* Returns the process id of the background node, or 0 if it is not running. */
 pid_t background_state_find_node(const struct background_state *state);

@@ -5,9 +5,11 @@
 #include "replica/plural.h"
 #include "tools/cli/background/beneath.h"
 #include "tools/cli/background/commands.h"
+#include "tools/cli/background/continuity.h"
 #include "tools/cli/background/founding.h"
 #include "tools/cli/background/left.h"
 #include "tools/cli/background/process.h"
+#include "tools/cli/background/release.h"
 #include "tools/cli/background/service.h"
 #include "tools/cli/background/status_mounts.h"
 #include "tools/cli/background/summary.h"
@@ -77,23 +79,24 @@ static void print_survival(const struct background_summary *summary)
 }
 
 /* Installing a release does not restart the node, so its fixes would seem to apply while they do not. */
-static void note_other_release(const struct background_summary *summary, struct background_topic *notes)
+static void note_other_release(const struct cli *cli, const struct background_summary *summary,
+                               struct background_topic *notes)
 {
-    if (strcmp(cli_value_text(summary->info, "version"), REMORA_VERSION) == 0)
-        return;
+    struct background_release_note note;
 
-    background_summary_add(notes,
-                           "this command is release " REMORA_VERSION
-                           ", but the node still runs %s; `remora up` restarts it",
-                           cli_value_label(summary->info, "version"));
+    if (background_release_compare(cli, summary->info, summary->is_managed, &note))
+        background_summary_add(notes, "%s; %s", note.text, note.advice);
 }
 
-static void print_screen(struct cli *cli, const struct background_summary *summary, const char *log)
+static void print_screen(struct cli *cli, const struct background_state *state,
+                         const struct background_summary *summary, const char *log)
 {
     struct background_topic notes = {0};
 
     if (summary->is_managed)
-        note_other_release(summary, &notes);
+        note_other_release(cli, summary, &notes);
+    if (log != NULL)
+        background_continuity_add_notes(state, &notes);
     background_status_mounts_gather(cli, summary->mounts, &notes);
 
     print_health(summary);
@@ -191,7 +194,7 @@ static int show_status(struct cli *cli, const struct background_state *state)
     if (code == 0 && cli->json)
         print_for_scripts(cli, &summary, state->is_service ? NULL : own_log);
     else if (code == 0)
-        print_screen(cli, &summary, own_log);
+        print_screen(cli, state, &summary, own_log);
 
     background_summary_close(&summary);
     if (code != 0)

@@ -144,6 +144,7 @@ static int gather_control(struct cli *cli, struct background_summary *summary)
     if (cli_value_bool(summary->members, "more")) /* A truncated list proves no absence. */
         online = voters;
 
+    summary->control_online = online;
     summary->has_offline_voter |= online < voters;
     summary->control_failures = count_spare(MIN(online, voters), voters);
     if (voters > 0 && 2 * online <= voters)

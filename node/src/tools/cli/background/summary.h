@@ -35,6 +35,7 @@ struct background_summary {
     const char *weakest;     /* that volume; NULL if there is none */
     size_t control_failures; /* the same number for the control log */
 
+    size_t control_online;            /* the voters of the control log that are online */
     size_t storage_nodes;             /* that are online and reachable */
     bool has_offline_voter;           /* of a volume or of the control log */
     bool lacks_quorum;                /* likewise */

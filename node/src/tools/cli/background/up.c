@@ -16,6 +16,8 @@
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/service.h"
 #include "tools/cli/background/service_boot.h"
+#include "tools/cli/background/service_programs.h"
+#include "tools/cli/background/service_takeover.h"
 #include "tools/cli/background/session.h"
 #include "tools/cli/background/start.h"
 #include "tools/cli/background/summary.h"
@@ -89,6 +91,9 @@ static void tell_result(const struct up *up, enum background_action action, cons
     else if (log == NULL)
         cli_say(cli, "it was not started by `remora up`, and has release %s",
                 cli_value_label(info, "version"));
+    if (up->state.is_service && action == BACKGROUND_UNCHANGED && background_service_programs_are_own_copy())
+        cli_say(cli, "this command is the service's own copy, of release " REMORA_VERSION
+                     "; to upgrade, run the new one by its path, as in `sudo \"$(command -v remora)\" up`");
     if (socket != NULL && getenv("REMORA_SOCKET") == NULL)
         cli_say(cli, "other commands find it after `export REMORA_SOCKET=%s`", node_quote_path(socket).text);
 
@@ -151,10 +156,20 @@ static int forget_options(struct up *up)
     return 0;
 }
 
+/* A new service may continue a background node. */
+static int adopt_node(struct up *up)
+{
+    if (!up->state.is_service)
+        return 0;
+    if (cli_flag(up->cli, "from-user"))
+        return background_service_takeover(up->cli, &up->state);
+    return background_service_adopt(&up->state);
+}
+
 /* The given options override the remembered ones. */
 static int choose_options(struct up *up)
 {
-    int code = up->state.is_service ? background_service_adopt(&up->state) : 0;
+    int code = adopt_node(up);
     if (code != 0)
         return code;
 
@@ -209,7 +224,8 @@ static bool asks_for_change(const struct cli *cli)
         if (node_config_is_known(name) && strcmp(name, "socket") != 0)
             return true;
     }
-    return cli_flag(cli, "restart") || cli_flag(cli, "unset") || cli_flag(cli, "system");
+    return cli_flag(cli, "restart") || cli_flag(cli, "unset") || cli_flag(cli, "downgrade") ||
+           cli_flag(cli, "system");
 }
 
 /* A script that only needs a node also works with the node of a service or of a container. */

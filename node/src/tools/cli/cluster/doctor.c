@@ -3,6 +3,7 @@
 #include "client/client.h"
 #include "platform/process/stall.h"
 #include "tools/cli/background/founding.h"
+#include "tools/cli/background/release.h"
 #include "tools/cli/background/service.h"
 #include "tools/cli/run/enclosure.h"
 
@@ -103,7 +104,24 @@ static struct cli_value *check_run(void)
     return finding;
 }
 
-static int print(const struct cli *cli, const struct cli_value *findings)
+/* The node does not know which command is asking. */
+static void print_other_release(const struct cli *cli, const struct background_release_note *note)
+{
+    struct replica_buffer packed = {0};
+
+    field_pack(&packed, FIELDS(field_text("check", "command"), field_text("state", "warning"),
+                               field_text("text", note->text), field_text("advice", note->advice)));
+    struct cli_value *finding = packed.failed ? NULL : cli_value_new(packed.data, packed.size);
+    replica_buffer_close(&packed);
+
+    if (finding != NULL)
+        (void)print_finding(cli, finding);
+    cli_value_destroy(&finding);
+}
+
+/* `other_release` is NULL unless a node has answered with another release. */
+static int print(const struct cli *cli, const struct cli_value *findings,
+                 const struct background_release_note *other_release)
 {
     struct cli_value *run = check_run();
     int code = CLI_DONE;
@@ -113,6 +131,8 @@ static int print(const struct cli *cli, const struct cli_value *findings)
     CLI_EACH (finding, findings, NULL)
         if (print_finding(cli, finding))
             code = CLI_FAILED;
+    if (other_release != NULL)
+        print_other_release(cli, other_release);
     (void)print_finding(cli, run);
     cli_print_list_end(NULL);
     cli_value_destroy(&run);
@@ -157,7 +177,7 @@ static int print_stall(const struct cli *cli)
     if (findings == NULL)
         return cli_no_memory();
 
-    (void)print(cli, findings);
+    (void)print(cli, findings, NULL);
     cli_value_destroy(&findings);
     return CLI_UNAVAILABLE;
 }
@@ -176,8 +196,23 @@ static bool is_stalled(struct cli *cli)
     return error == REPLICA_E_UNAVAILABLE && cli->remora->fd >= 0;
 }
 
-static int ask(struct cli *cli)
+static bool has_other_release(struct cli *cli, const struct background_state *state,
+                              struct background_release_note *ret_note)
 {
+    struct cli_value *info = NULL;
+
+    if (cli_call_try(cli, "node.info", NULL, &info) != 0)
+        return false;
+
+    const bool is_own = (pid_t)cli_value_number(info, "pid") == background_state_find_node(state);
+    const bool differs = background_release_compare(cli, info, is_own, ret_note);
+    cli_value_destroy(&info);
+    return differs;
+}
+
+static int ask(struct cli *cli, const struct background_state *state)
+{
+    struct background_release_note note;
     struct cli_value *answer = NULL;
 
     cli_connect_prepare(cli);
@@ -191,7 +226,8 @@ static int ask(struct cli *cli)
     if (error != 0)
         return cli_call_fail(cli, error, NULL);
 
-    const int code = print(cli, cli_value_get(answer, "findings"));
+    const bool differs = has_other_release(cli, state, &note);
+    const int code = print(cli, cli_value_get(answer, "findings"), differs ? &note : NULL);
     cli_value_destroy(&answer);
     return code;
 }
@@ -224,7 +260,7 @@ static int print_local_checks(const struct cli *cli, struct absence *absence)
     if (code == 0) {
         struct cli_value *report = cli_value_new(findings.data, findings.size);
         code = report != NULL && report->type == REPLICA_PACK_ARRAY && report->size <= FINDINGS_MAX
-                   ? print(cli, report)
+                   ? print(cli, report, NULL)
                    : cli_fail(CLI_FAILED, "remora-node returned no report");
         cli_value_destroy(&report);
     }
@@ -238,7 +274,7 @@ static int diagnose(struct cli *cli, const struct background_state *state)
     struct absence absence = {.why = NULL};
 
     if (remora_connect(socket, 0, &cli->remora, &absence.why) == 0)
-        return ask(cli);
+        return ask(cli, state);
 
     if (background_state_is_meant(state, socket))
         absence.remembered = &state->remembered;

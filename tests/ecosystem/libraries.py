@@ -136,7 +136,7 @@ class Lightning(Library):
         rotation = lightning.pytorch.callbacks.ModelCheckpoint(f"{top}/checkpoints")
         trainer = lightning.Trainer(accelerator="cpu", max_epochs=version, callbacks=[rotation], logger=False,
                                     enable_progress_bar=False, enable_model_summary=False)
-        trainer.fit(Model(), [torch.randn(4, 300)], ckpt_path=self.find_newest(top))
+        trainer.fit(Model(), torch.utils.data.DataLoader(torch.randn(4, 300), batch_size=4), ckpt_path=self.find_newest(top))
 
     def find_newest(self, top):
         paths = glob.glob(f"{top}/checkpoints/*.ckpt")

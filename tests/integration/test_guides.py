@@ -198,6 +198,31 @@ class Backup(OneNode):
             self.shell(restore)
             self.assertEqual(tree(self.node, kind), {"d/changed": "saved", "deleted": "saved", "added": "new"})
 
+    def test_tags_are_restored_in_a_new_cluster(self):
+        """Between the versions, a file changes without its size or time, a directory becomes a file, and everything is ignored."""
+        versions = {"weights@empty": {},
+                    "weights@v1.0+a": {"model": "first", "d/f": "only here", ".remoraignore": "*"},
+                    "weights@v2": {"model": "other", "d": "a file"},
+                    "weights": {"model": "draft", "log": "latest"}}
+        self.node.cli("volume", "create", "weights")
+        for number, (version, files) in enumerate(versions.items()):
+            source = self.home / f"source{number}"
+            source.mkdir()
+            write_tree(source, files)
+            for name in files:
+                os.utime(source / name, (1, 1))
+            self.shell(f"remora put --delete --exclude '!*' weights {source}/. /")
+            if "@" in version:
+                self.node.cli("tag", *version.split("@"))
+
+        self.shell(*guides.commands("guides/backup.md", "Backing up tags without a bucket"))
+        with remora.Alone() as new:
+            guides.run(new, f"cd {self.home}", *guides.commands("guides/backup.md", "Restoring tags without a bucket"))
+
+            self.assertEqual({version: tree(new, version) for version in versions}, versions)
+            self.assertEqual(new.cli("tag", "weights", "--list").stdout, self.node.cli("tag", "weights", "--list").stdout)
+            self.assertEqual(new.cli("volume", "list").stdout, b"weights\n")
+
 
 class Settings(OneNode):
     def test_history_is_configured(self):

@@ -2,6 +2,7 @@
 import contextlib
 import json
 import os
+import re
 import unittest
 
 import remora
@@ -62,6 +63,40 @@ class Space(unittest.TestCase):
             reader.reload(view)
             self.assertEqual(space(voter)["reasons"]["history"], 7 * MIB)
             self.assertIn(b"no volume", voter.cli("volume", "info", "none", "--space", check=1).stderr)
+
+    def test_one_scan_shows_all_volumes_and_the_commands_that_free_them(self):
+        def summary():
+            volumes = json.loads(node.cli("volume", "info", "--space", "--json").stdout)["volumes"]
+            return [(one["name"], one["deleted"], {k: n for k, n in one["reasons"].items() if n}, one["holders"]) for one in volumes]
+
+        with remora.Alone() as node, node.api() as writer:
+            shared = os.urandom(2 * MIB)
+            for volume in "v", "small", "old", "unused":
+                node.cli("volume", "create", volume)
+            put(node, "/f", os.urandom(3 * MIB))
+            node.cli("tag", "v", "best")
+            put(node, "/f", os.urandom(4 * MIB))
+            put(node, "/f", os.urandom(MIB))
+            put(node, "/f", shared, volume="small")
+            put(node, "/f", shared, volume="old")
+            put(node, "/g", os.urandom(5 * MIB), volume="old")
+            node.cli("volume", "delete", "-y", "old")
+            writer.write(writer.view("small", label="trainer"), "new", os.urandom(MIB // 2))
+
+            # What the deleted volume shares is not its own, because freeing that volume would not return it.
+            self.assertEqual(summary(), [
+                ("v", False, {"files": MIB, "tags": 3 * MIB, "history": 4 * MIB}, [holder("tags", 3 * MIB, tag="best")]),
+                ("old", True, {"files": 5 * MIB}, []),
+                ("small", False, {"files": 2 * MIB, "drafts": MIB // 2}, [holder("drafts", MIB // 2, node="n1", view="trainer")])])
+
+            screen = node.cli("volume", "info", "--space").stdout.decode()
+            self.assertRegex(screen, r"(?s)^v +8.0 MiB\n.*3.0 MiB  tag best\n.*\nold +5.0 MiB  deleted.*\ntotal +15.5 MiB  on node n1\n")
+            for command in re.findall("`remora (.*?)`", screen):
+                node.cli(*command.replace("TAG", "best").split(), *(["-y"] if "--deleted" in command else []))
+            remora.wait_for(lambda: f"space is still held: {summary()}",
+                            lambda: [(name, list(reasons)) for name, _, reasons, _ in summary()] == [("small", ["files", "drafts"]), ("v", ["files"])])
+            self.assertEqual(node.cli("cat", "small", "/f").stdout, shared)
+            node.cli("volume", "info", check=2)
 
     def test_shared_chunks_count_once_for_the_current_file(self):
         cluster = remora.Cluster(1)

@@ -95,6 +95,21 @@ static void an_undeleted_volume_is_not_erased(void **state)
     end_with(&test, world_bucket_count(test.bucket, "s3://"));
 }
 
+/* Freeing ends the day of the volume, so its erasure begins. A node that was away must still find its record afterwards. */
+static void a_freed_volume_is_erased_at_once(void **state)
+{
+    struct test_bucket test;
+    struct world *world = begin(&test, 1, GOSSIP_BUCKET_BATCH_MAX);
+    (void)state;
+
+    assert_int_equal(ask(&test, GOSSIP_CONTROL_FREE, false), 0);
+    assert_int_equal(ask(&test, GOSSIP_CONTROL_UNDELETE, false), REPLICA_E_NOTFOUND);
+
+    run_until(world, is_dropped);
+    assert_true(gossip_control_is_freed(gossip_peer_control(world_peer(world, 1)), &test.three.volume));
+    end_with(&test, 0 /* objects */);
+}
+
 static const char *const FOREIGN[] = {"/notes",           "/data/notes",
                                       "/data/" ID ".bak", "/data/data/" ID,
                                       "/inner/data/" ID,  "-2/data/" ID,
@@ -322,6 +337,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_undeleted_volume_is_not_erased),
+        cmocka_unit_test(a_freed_volume_is_erased_at_once),
         cmocka_unit_test(only_the_keys_of_the_volume_are_erased),
         cmocka_unit_test(a_prefix_of_doubtful_ownership_stays),
         cmocka_unit_test(a_server_without_the_prefix_proves_nothing),

@@ -173,12 +173,90 @@ static void an_open_commit_ends_with_its_volume(void **state)
     world_destroy(&three.world);
 }
 
+/* Freeing a deleted volume */
+
+static int ask(struct test_three *three, enum gossip_control_request_kind kind, const char *name)
+{
+    const struct gossip_control_request request = {.kind = kind, .name = name, .erased = three->volume};
+    return world_call_wait(three->world, world_cluster_control(three->world, 0, &request));
+}
+
+static void copy_name(const struct test_three *three, char ret_name[GOSSIP_VOLUME_NAME_MAX + 1])
+{
+    strcpy(ret_name, gossip_control_volume(world_peer(three->world, 0)->control, &three->volume)->name);
+}
+
+/* Only a deleted volume can be freed, only under its own name, and only once. Its name is then available. */
+static void only_a_deleted_volume_is_freed(void **state)
+{
+    struct test_three three;
+    char name[GOSSIP_VOLUME_NAME_MAX + 1];
+    (void)state;
+    test_three_default(&three, 7, 3 /* nodes */);
+    copy_name(&three, name);
+
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_FREE, name), REPLICA_E_NOTFOUND);
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_DELETE, name), 0);
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_FREE, "other"), REPLICA_E_NOTFOUND);
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_FREE, name), 0);
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_FREE, name), REPLICA_E_NOTFOUND);
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_UNDELETE, name), REPLICA_E_NOTFOUND);
+
+    assert_int_equal(ask(&three, GOSSIP_CONTROL_CREATE, name), 0);
+    assert_int_equal(gossip_control_volumes(world_peer(three.world, 0)->control), 1);
+    test_sound(three.world);
+    world_destroy(&three.world);
+}
+
+/* A voter and the cache are down during the deletion and the freeing. The oracle fails if they take the volume for lost. Another
+ * voter crashes amid its work. */
+static void a_freed_volume_leaves_nothing_within_a_minute(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 1; seed <= 3; seed++) {
+        struct test_three three;
+        struct gossip_random random;
+        char name[GOSSIP_VOLUME_NAME_MAX + 1];
+        begin(&three, seed);
+        copy_name(&three, name);
+        gossip_random_init(&random, seed, 1);
+        for (size_t node = 0; node < 4; node++)
+            close_view(&three, node);
+        world_run_for(three.world, 5000);
+
+        world_node_crash(three.world, 2, true);
+        world_node_crash(three.world, 3, true);
+        assert_int_equal(ask(&three, GOSSIP_CONTROL_DELETE, name), 0);
+        assert_int_equal(ask(&three, GOSSIP_CONTROL_FREE, name), 0);
+        end_amid_it(three.world, 1, &random);
+        world_node_boot(three.world, 2);
+        world_node_boot(three.world, 3);
+
+        world_run_for(three.world, 60000);
+        for (size_t node = 0; node < 4; node++) {
+            assert_int_equal(world_peer(three.world, node)->table.n, 0);
+            assert_int_equal(contents_of(three.world, node), 0);
+        }
+
+        /* The record of the volume goes with its day. */
+        for (size_t node = 0; node < 4; node++)
+            world_clock_set(three.world, node, (int64_t)GOSSIP_DELETED_KEPT_MS + 1000);
+        world_run_for(three.world, 2 * 60000);
+        for (size_t node = 0; node < 4; node++)
+            assert_int_equal(left_of(three.world, node, &three.volume), 0);
+        test_sound(three.world);
+        world_destroy(&three.world);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(what_was_deleted_leaves_nothing),
         cmocka_unit_test(what_a_view_shows_stays),
         cmocka_unit_test(an_open_commit_ends_with_its_volume),
+        cmocka_unit_test(only_a_deleted_volume_is_freed),
+        cmocka_unit_test(a_freed_volume_leaves_nothing_within_a_minute),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

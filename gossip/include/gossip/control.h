@@ -161,6 +161,8 @@ enum gossip_control_request_kind {
      * there is no answer. */
     GOSSIP_CONTROL_DECIDE,
     GOSSIP_CONTROL_DROP, /* Removes the volume `erased` from the registry. NOTFOUND unless its erasure is running. */
+    /* Makes the deletion of the volume `erased` final, so that the nodes free its data. NOTFOUND unless it can be undeleted. */
+    GOSSIP_CONTROL_FREE,
 };
 struct gossip_control_request {
     enum gossip_control_request_kind kind;
@@ -181,7 +183,7 @@ struct gossip_control_request {
      * now. Zero: the volume is empty. */
     struct replica_id recovered;
     bool erases; /* DELETE: schedules the erasure of its objects, which enables GOSSIP_FEATURE_DISPOSAL */
-    struct replica_id erased; /* With `erases` and DROP: the id of the named volume */
+    struct replica_id erased; /* With `erases`, DROP and FREE: the id of the named volume */
     /* DECIDE. With `erases`, a `base` other than 0 is the index that the volume's record must still have. */
     struct replica_id attempt; /* random, not zero */
     uint64_t base;             /* a gossip_control_index at which the attempt was known to be undecided */
@@ -226,6 +228,10 @@ const struct gossip_volume *gossip_control_volume_by_name(const struct gossip_co
                                                           const char *name);
 size_t gossip_control_volumes(const struct gossip_control *control);
 const struct gossip_volume *gossip_control_volume_at(const struct gossip_control *control, size_t index);
+/* Whether an operator has freed this deleted volume. The functions above then treat it as one that has expired. */
+bool gossip_control_is_freed(const struct gossip_control *control, const struct replica_id *id);
+/* Whether the volume is deleted, and can be undeleted. */
+bool gossip_volume_is_restorable(const struct gossip_volume *volume);
 
 /* The log index up to which this node's copy holds all verdicts that the log remembers. */
 uint64_t gossip_control_index(const struct gossip_control *control);

@@ -1,7 +1,10 @@
-/* holdings: a node's stored bytes by the reason for which they stay, from the point of view of one volume.
+/* holdings: a node's stored bytes by the reason for which they stay, from the point of view of one volume, or for all of them.
  *
  * The shell runs the scan in pieces between steps. Each byte counts once, for the first reason that applies to any content
- * with that byte. The store goes on changing meanwhile, so the figures are exact only on a quiet node. */
+ * with that byte. The store goes on changing meanwhile, so the figures are exact only on a quiet node.
+ *
+ * A scan for all volumes does not ask for the views of other nodes, so what these show counts as history. Data that several volumes
+ * reference counts for one of them, and for a deleted one only if no other has it. */
 #ifndef GOSSIP_HOLDINGS_H
 #define GOSSIP_HOLDINGS_H
 
@@ -25,10 +28,16 @@ enum gossip_holding_reason {
 
 struct gossip_holding {
     enum gossip_holding_reason reason;
+    struct replica_id volume;              /* in a scan for all volumes; zero: none */
     struct replica_id node;                /* of a view, or a commit's writer; otherwise zero */
     char name[REPLICA_VIEW_LABEL_MAX + 1]; /* a tag, or a view's label; it may be empty */
     bool is_open_file; /* The holder is a file that is open on that node, and the name is its former path. */
     uint64_t bytes;
+};
+
+struct gossip_holdings_volume {
+    struct replica_id id;
+    uint64_t bytes[GOSSIP_HOLDING_REASONS];
 };
 
 struct gossip_holdings_report {
@@ -36,10 +45,12 @@ struct gossip_holdings_report {
     uint64_t total;                       /* their sum */
     const struct gossip_holding *holders; /* borrowed; in no order, and some may have no bytes */
     size_t holders_n;
+    const struct gossip_holdings_volume *volumes; /* borrowed; only in a scan for all volumes */
+    size_t volumes_n;
     size_t silent_n; /* live nodes that have not reported their views, which then count as history */
 };
 
-/* gossip_peer_holdings_new begins a scan. */
+/* gossip_peer_holdings_new begins a scan. With the zero id, it is for all volumes. */
 struct gossip_holdings;
 
 /* It may follow the end of the peer. */

@@ -34,6 +34,7 @@ struct gossip_space_holders {
     enum gossip_space_obstacle obstacle;
     struct replica_id obstacle_node;
     struct gossip_space_leased leased;
+    uint64_t deleted_bytes; /* the files and the history of volumes that can be undeleted */
 };
 /* Removes the names that belong to other volumes than this one. */
 void gossip_space_hide_others(struct gossip_space_holders *holders, const struct replica_id *volume);
@@ -85,8 +86,8 @@ struct gossip_space_freed {
     bool is_requested; /* by an operator, and not for lack of space */
 };
 
-/* A clause to append to an error about a full node: the size of its history, what holds it, and how to free it. It
- * begins with "; ", and is empty if there is no history. where: "this node" or "a voter". */
+/* A clause to append to an error about a full node: the size of its deleted volumes and its history, what holds that, and
+ * how to free it. It begins with "; ". where: "this node" or "a voter". */
 void gossip_space_advise(const struct gossip_member *member, uint64_t history_bytes,
                          const struct gossip_space_holders *holders, const char *where,
                          char ret_text[GOSSIP_SPACE_ADVICE_SIZE]);

@@ -197,6 +197,12 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
         peer->retention.usage.are_seats_stale |= attached != NULL;
+        if (gossip_control_is_freed(
+                peer->control,
+                &note->volume)) { /* The other modules treat it as expired, which has no note. */
+            (void)retention_forget_hurry(&peer->retention, update);
+            return 0;
+        }
         readers_follow(&peer->readers, &note->volume);
         purge_return_follow(&peer->returns, &note->volume);
         subscription_notify(&peer->replication, &note->volume, update);

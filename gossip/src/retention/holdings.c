@@ -7,6 +7,7 @@
  *   FETCHES   counts the large contents that are arriving, with the space that is reserved for them */
 #include "retention/holdings.h"
 
+#include "replica/array.h"
 #include "replica/number.h"
 #include "replica/set.h"
 #include "replica/sharing.h"
@@ -41,7 +42,11 @@ struct viewed {
 struct account {
     enum gossip_holding_reason reason;
     uint16_t holder; /* GOSSIP_HOLDERS_MAX: none */
+    uint16_t volume; /* NO_VOLUME, or an index of `volumes` */
 };
+
+#define NO_VOLUME UINT16_MAX
+_Static_assert(ATTACHED_MAX < NO_VOLUME, "an account can name every volume");
 
 struct shared {
     struct shared_key {
@@ -52,7 +57,7 @@ struct shared {
 
 struct gossip_holdings {
     const struct gossip_retention *retention;
-    struct replica_id volume;
+    struct replica_id volume; /* zero: all */
     enum {
         HOLDINGS_ASKING,
         HOLDINGS_VIEWING,
@@ -77,17 +82,25 @@ struct gossip_holdings {
     struct gossip_holding holders[GOSSIP_HOLDERS_MAX + 1];
     struct replica_id trees[GOSSIP_HOLDERS_MAX]; /* of those that are tags */
     uint16_t holders_n;
+
+    /* In a scan for all volumes: those that were attached at its start, sorted by id. */
+    size_t volumes_n;
+    struct gossip_holdings_volume volumes[];
 };
 
 int retention_holdings_new(const struct gossip_retention *retention, const struct replica_id *volume,
                            struct gossip_holdings **ret_holdings)
 {
-    struct gossip_holdings *holdings = calloc(1, sizeof *holdings);
+    const size_t volumes_n = replica_id_is_zero(volume) ? retention->table->n : 0;
+    struct gossip_holdings *holdings = calloc(1, sizeof *holdings + volumes_n * sizeof holdings->volumes[0]);
     const bool is_voter = gossip_control_has_seat(retention->control, volume, &retention->self);
     if (holdings == NULL)
         return REPLICA_E_NOMEM;
     holdings->retention = retention;
     holdings->volume = *volume;
+    holdings->volumes_n = volumes_n;
+    for (size_t i = 0; i < volumes_n; i++)
+        holdings->volumes[i].id = retention->table->items[i]->id;
     holdings->stage = is_voter ? HOLDINGS_ASKING : HOLDINGS_COUNTING;
     const int rv = is_voter ? retention_viewers_ask(&holdings->viewers, retention, volume) : 0;
     if (rv != 0)
@@ -169,16 +182,29 @@ static int view_some(struct gossip_holdings *holdings)
 
 /* Counting */
 
+static uint16_t index_of_volume(const struct gossip_holdings *holdings, const struct replica_id *volume)
+{
+    size_t at;
+
+    if (!replica_array_find(holdings->volumes, holdings->volumes_n, sizeof holdings->volumes[0], volume,
+                            replica_array_by_id, &at))
+        return NO_VOLUME;
+    return (uint16_t)at;
+}
+
 static struct account find_account(struct gossip_holdings *holdings, const struct holdings_reason *reason,
                                    size_t *reads)
 {
     const struct gossip_holding *holding = &reason->holding;
     const bool is_tag = !replica_id_is_zero(&reason->tree);
-    struct account account = {holding->reason, GOSSIP_HOLDERS_MAX};
+    struct account account = {holding->reason, GOSSIP_HOLDERS_MAX,
+                              index_of_volume(holdings, &holding->volume)};
     if (!is_tag && replica_id_is_zero(&holding->node))
         return account;
     for (account.holder = 0; account.holder < holdings->holders_n; account.holder++) {
         const struct gossip_holding *known = &holdings->holders[account.holder];
+        if (!replica_id_equal(&known->volume, &holding->volume))
+            continue;
         if (is_tag
                 ? replica_id_equal(&holdings->trees[account.holder], &reason->tree)
                 : known->reason == holding->reason && replica_id_equal(&known->node, &holding->node) &&
@@ -193,7 +219,7 @@ static struct account find_account(struct gossip_holdings *holdings, const struc
     holdings->trees[account.holder] = reason->tree;
     if (is_tag) { /* A tree that is being written or removed has no name. */
         const struct replica_volume *replica =
-            attached_volume_replica(holdings->retention->table, &holdings->volume);
+            attached_volume_replica(holdings->retention->table, &holding->volume);
         (void)replica_tag_find_name(replica_volume_map(replica), &reason->tree, added->name);
         *reads += TAG_READS;
     }
@@ -204,6 +230,8 @@ static void credit(struct gossip_holdings *holdings, struct account account, uin
 {
     holdings->bytes[account.reason] += bytes;
     holdings->holders[account.holder].bytes += bytes;
+    if (account.volume != NO_VOLUME)
+        holdings->volumes[account.volume].bytes[account.reason] += bytes;
 }
 
 /* A chunk that is met again moves to the earlier of its reasons. */
@@ -264,8 +292,10 @@ static int choose_account(struct gossip_holdings *holdings, const struct replica
     const struct viewed *viewed = replica_set_find(&holdings->viewed, content);
     const struct gossip_holding viewer =
         viewed != NULL ? describe(holdings, viewed) : (struct gossip_holding){0};
-    const int rv = retention_holdings_reason_find(holdings->retention, &holdings->volume, content,
-                                                  viewed != NULL ? &viewer : NULL, reads, &reason);
+    const int rv = replica_id_is_zero(&holdings->volume)
+                       ? retention_holdings_reason_find_any(holdings->retention, content, reads, &reason)
+                       : retention_holdings_reason_find(holdings->retention, &holdings->volume, content,
+                                                        viewed != NULL ? &viewer : NULL, reads, &reason);
     if (rv == 0)
         holdings->account = find_account(holdings, &reason, reads);
     return rv;
@@ -361,6 +391,8 @@ struct gossip_holdings_report gossip_holdings_report(const struct gossip_holding
 {
     struct gossip_holdings_report report = {.holders = holdings->holders,
                                             .holders_n = holdings->holders_n,
+                                            .volumes = holdings->volumes,
+                                            .volumes_n = holdings->volumes_n,
                                             .silent_n = retention_viewers_count_silent(&holdings->viewers)};
     for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++) {
         report.bytes[i] = holdings->bytes[i];

@@ -50,6 +50,10 @@ int retention_holdings_reason_find(const struct gossip_retention *retention, con
                                    const struct replica_content_id *content,
                                    const struct gossip_holding *viewer, size_t *reads,
                                    struct holdings_reason *ret_reason);
+/* The same for the volume with the strongest reason. Errors: as above. */
+int retention_holdings_reason_find_any(const struct gossip_retention *retention,
+                                       const struct replica_content_id *content, size_t *reads,
+                                       struct holdings_reason *ret_reason);
 
 /* holdings.c: as gossip_peer_holdings_new. */
 int retention_holdings_new(const struct gossip_retention *retention, const struct replica_id *volume,

@@ -11,6 +11,7 @@
 #define NAMES_MAX                                                                                            \
     256 /* in tags; a content with more counts for a tag, even if a later name is a current file's */
 #define CONTENT_READS 12
+#define VOLUMES_MAX   16 /* that are compared for one content */
 
 /* This file attributes these reasons on its own, because a verdict does not say who holds the data. */
 #define ATTRIBUTED                                                                                           \
@@ -148,8 +149,85 @@ int retention_holdings_reason_find(const struct gossip_retention *retention, con
     if (holds)
         holding.reason =
             holding.reason == GOSSIP_HOLDING_CACHE ? GOSSIP_HOLDING_PINS : GOSSIP_HOLDING_OTHER_VOLUMES;
+    holding.volume = *volume;
     *ret_reason = (struct holdings_reason){.holding = holding};
     if (holding.reason == GOSSIP_HOLDING_TAGS)
         ret_reason->tree = facts.names.tree;
     return rv;
+}
+
+/* For all volumes */
+
+struct candidates {
+    struct replica_id volumes[VOLUMES_MAX];
+    size_t n;
+};
+
+static int add_candidate(void *context, const struct replica_id *volume)
+{
+    struct candidates *candidates = context;
+
+    candidates->volumes[candidates->n++] = *volume;
+    return candidates->n == VOLUMES_MAX;
+}
+
+/* The volumes whose versions reference the content, or else the one to which it is being committed. */
+static int find_candidates(const struct gossip_retention *retention, const struct replica_content_id *content,
+                           struct candidates *candidates)
+{
+    struct replica_need need;
+    struct replica_need_owner owner;
+    const struct replica_view *view = NULL;
+
+    int rv = replica_map_reference_volumes(retention->map, content, add_candidate, candidates);
+    if (rv < 0 || candidates->n > 0)
+        return rv < 0 ? rv : 0;
+
+    rv = retention_needs_find(retention, NULL, content, &need, &owner);
+    if (rv == 0)
+        (void)add_candidate(candidates, &need.volume);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+
+    rv = replica_view_table_find_uncommitted(retention->views, NULL, content, &view);
+    if (rv == 0 && view != NULL)
+        (void)add_candidate(candidates, &replica_view_info(view)->options.volume);
+    return rv;
+}
+
+/* Lower is stronger. Freeing a deleted volume returns nothing that another volume has, so the deleted one comes last. */
+static unsigned rank(const struct gossip_retention *retention, const struct gossip_holding *holding)
+{
+    const struct gossip_volume *volume = gossip_control_volume(retention->control, &holding->volume);
+    const bool is_deleted = volume == NULL || volume->deleted;
+
+    return is_deleted ? GOSSIP_HOLDING_REASONS + holding->reason : holding->reason;
+}
+
+int retention_holdings_reason_find_any(const struct gossip_retention *retention,
+                                       const struct replica_content_id *content, size_t *reads,
+                                       struct holdings_reason *ret_reason)
+{
+    struct candidates candidates = {.n = 0};
+    struct holdings_reason best = {0}, reason;
+
+    int rv = find_candidates(retention, content, &candidates);
+    if (rv != 0)
+        return rv;
+    if (candidates.n == 0)
+        (void)add_candidate(&candidates, &(struct replica_id){{0}});
+
+    for (size_t i = 0; i < candidates.n; i++) {
+        rv = retention_holdings_reason_find(retention, &candidates.volumes[i], content, NULL, reads, &reason);
+        if (rv != 0)
+            return rv;
+        if (i == 0 || rank(retention, &reason.holding) < rank(retention, &best.holding))
+            best = reason;
+    }
+
+    /* No version has such data, so it is mostly an offer for a commit. */
+    if (best.holding.reason == GOSSIP_HOLDING_OTHER_VOLUMES)
+        best.holding.reason = GOSSIP_HOLDING_PENDING;
+    *ret_reason = best;
+    return 0;
 }

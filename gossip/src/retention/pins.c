@@ -316,7 +316,7 @@ void retention_pins_forget(struct gossip_retention *retention, const struct repl
 static bool is_deleted(const struct gossip_retention *retention, const struct replica_id *volume)
 {
     const struct gossip_volume *found = gossip_control_volume(retention->control, volume);
-    return found != NULL && found->deleted;
+    return found != NULL ? found->deleted : gossip_control_is_freed(retention->control, volume);
 }
 
 struct gossip_pin retention_pins_at(const struct gossip_retention *retention, size_t i)

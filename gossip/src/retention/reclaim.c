@@ -316,7 +316,7 @@ int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t by
     if ((rv != REPLICA_E_NOSPACE && (rv != REPLICA_E_BUSY || !retention->evict.is_exhausted)) ||
         retention->running->failed != 0)
         return rv;
-    if (quorum_lease_press(retention->quorum, update))
+    if (retention_forget_hurry(retention, update) || quorum_lease_press(retention->quorum, update))
         return REPLICA_E_BUSY;
 
     /* The expired files that mounts still show go last, once the history has proved too small. They become leftovers. */

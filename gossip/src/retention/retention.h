@@ -350,6 +350,8 @@ struct gossip_pin retention_pins_at(const struct gossip_retention *retention, si
 /* forget.c: erases volumes that were deleted for good, a few records per step. */
 int retention_forget(struct gossip_retention *retention, struct gossip_time time,
                      struct gossip_update *update);
+/* Looks for such volumes at once. Returns whether a freed volume is being erased, or is about to be. An order may call it. */
+bool retention_forget_hurry(struct gossip_retention *retention, struct gossip_update *update);
 void retention_forget_map_synced(struct gossip_retention *retention);
 
 #endif

@@ -52,6 +52,7 @@ struct replica_space_waiter {
 /* Starts zeroed. */
 struct replica_space_queue {
     struct replica_list waiters; /* the newest first */
+    uint64_t refused_writes;     /* waiters that were no reads, and have got no space */
 };
 
 struct replica_space_order {

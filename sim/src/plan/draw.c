@@ -23,6 +23,7 @@
 #define NEWCOMERS_PERCENT  30
 #define LEFTOVERS_PERCENT  30
 #define NAT_PERCENT        25
+#define FREEING_PERCENT    50
 #define ERASURE_PERCENT    20 /* of the plans with a bucket */
 
 enum stream {
@@ -48,6 +49,7 @@ enum stream {
     STREAM_ORIGIN = 370,
     STREAM_LEFTOVERS = 380,
     STREAM_ERASURE,
+    STREAM_FREEING,
     STREAM_NAT = 400,
     STREAM_SCATTERED = 410
 };
@@ -280,6 +282,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_SCATTERED);
     if (ret_plan->settings[SETTING_SCATTERED] != 0)
         draw_scattered(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_FREEING);
+    if (chance(&drawing, FREEING_PERCENT))
+        draw_freeing(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

@@ -179,6 +179,8 @@ enum plan_field {
     X(COLLECT, "collect", "the bucket's garbage is collected now", FIELD_NODE, FIELD_VOLUME)                 \
     X(ERASE, "erase", "a volume is deleted, and its objects are erased when it expires", FIELD_NODE,         \
       FIELD_VOLUME)                                                                                          \
+    X(FREE_DELETED, "free-deleted", "a deleted volume is freed before its day ends", FIELD_NODE,             \
+      FIELD_VOLUME)                                                                                          \
     X(OBJECT, "object", "an object of the origin is written (0) or deleted", FIELD_PLACE, FIELD_BYTES,       \
       FIELD_HOW)                                                                                             \
     X(LIST, "list", "the node refreshes the origin's volume, in one commit (0) or in many", FIELD_NODE,      \

@@ -174,6 +174,22 @@ static void erase(struct run *run, size_t node, size_t at)
     (void)world_cluster_control(run->world, node, &request);
 }
 
+static void free_deleted(struct run *run, size_t node, size_t at)
+{
+    const struct gossip_control *control = gossip_peer_control(world_peer(run->world, node));
+
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (!volume->deleted || strcmp(volume->name, names[at]) != 0)
+            continue;
+
+        const struct gossip_control_request request = {
+            .kind = GOSSIP_CONTROL_FREE, .name = names[at], .erased = volume->id};
+        (void)world_cluster_control(run->world, node, &request);
+        return;
+    }
+}
+
 static void ask_bucket(struct run *run, size_t node, const struct replica_id *id,
                        enum gossip_bucket_request_kind kind)
 {
@@ -406,6 +422,9 @@ void work_begin(struct run *run, size_t at)
         break;
     case STEP_ATTACH:
         attach(run, node, volume);
+        break;
+    case STEP_FREE_DELETED:
+        free_deleted(run, node, volume);
         break;
     case STEP_ERASE:
         erase(run, node, volume);

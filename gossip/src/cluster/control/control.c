@@ -304,7 +304,14 @@ const char *gossip_control_waiting(const struct gossip_control *control)
 const struct gossip_volume *gossip_control_volume(const struct gossip_control *control,
                                                   const struct replica_id *id)
 {
-    return control_registry_find(&control->registry, id);
+    const struct gossip_volume *volume = control_registry_find(&control->registry, id);
+    return volume != NULL && control_record_is_freed(volume) ? NULL : volume;
+}
+
+bool gossip_control_is_freed(const struct gossip_control *control, const struct replica_id *id)
+{
+    const struct gossip_volume *volume = control_registry_find(&control->registry, id);
+    return volume != NULL && control_record_is_freed(volume);
 }
 
 const struct gossip_volume *gossip_control_volume_by_name(const struct gossip_control *control,
@@ -315,7 +322,7 @@ const struct gossip_volume *gossip_control_volume_by_name(const struct gossip_co
 
 size_t gossip_control_volumes(const struct gossip_control *control)
 {
-    return control->registry.n;
+    return control_registry_count_unfreed(&control->registry);
 }
 
 const struct gossip_volume *gossip_control_volume_at(const struct gossip_control *control, size_t index)

@@ -164,7 +164,8 @@ static struct effect change_voters(struct gossip_control *control, uint64_t inde
     const struct gossip_volume *existing = control_registry_find(&control->registry, &proposal->volume);
     struct gossip_configuration before;
     struct gossip_volume volume;
-    if (existing == NULL || (proposal->name[0] != '\0' && strcmp(proposal->name, existing->name) != 0))
+    if (existing == NULL || control_record_is_freed(existing) ||
+        (proposal->name[0] != '\0' && strcmp(proposal->name, existing->name) != 0))
         return (struct effect){.code = REPLICA_E_NOTFOUND};
     volume = *existing;
     before = existing->configuration;
@@ -232,14 +233,54 @@ static void expire(struct gossip_control *control, uint64_t index, const struct 
     write_change(control, &volume, update);
 }
 
-static struct effect drop_volume(struct gossip_control *control, const struct control_proposal *proposal,
-                                 struct gossip_update *update)
+/* Leaves only the record that the volume is gone. No seat reports on it any more, so a change of its voters could never end. */
+static void write_freed(struct gossip_control *control, uint64_t index, struct gossip_volume volume,
+                        struct gossip_update *update)
+{
+    volume.bucket.erasure = GOSSIP_ERASURE_NONE;
+    volume.configuration.phase = GOSSIP_PHASE_FINAL;
+    volume.configuration.next_n = 0;
+    volume.index = index;
+    assert(control_record_is_freed(&volume));
+
+    write_change(control, &volume, update);
+}
+
+/* The permission was checked for the name, so the id alone must not select the volume. */
+static struct effect free_volume(struct gossip_control *control, uint64_t index,
+                                 const struct control_proposal *proposal, struct gossip_update *update)
+{
+    const struct gossip_volume *existing = control_registry_find(&control->registry, &proposal->volume);
+    if (existing == NULL || !gossip_volume_is_restorable(existing) ||
+        strcmp(existing->name, proposal->name) != 0)
+        return (struct effect){.code = REPLICA_E_NOTFOUND};
+
+    struct gossip_volume volume = *existing;
+    volume.features |= GOSSIP_FEATURE_FREE_DELETED;
+    control_copy_tell(control, &volume.configuration, update);
+
+    if (volume.bucket.erasure ==
+        GOSSIP_ERASURE_SCHEDULED) { /* The voters need their replicas to erase the objects. */
+        volume.bucket.erasure = GOSSIP_ERASURE_RUNNING;
+        volume.index = index;
+        write_change(control, &volume, update);
+    } else {
+        write_freed(control, index, volume, update);
+    }
+    return (struct effect){0, volume.id};
+}
+
+static struct effect drop_volume(struct gossip_control *control, uint64_t index,
+                                 const struct control_proposal *proposal, struct gossip_update *update)
 {
     const struct gossip_volume *existing = control_registry_find(&control->registry, &proposal->volume);
     if (existing == NULL || existing->bucket.erasure != GOSSIP_ERASURE_RUNNING ||
         strcmp(existing->name, proposal->name) != 0)
         return (struct effect){.code = REPLICA_E_NOTFOUND};
-    control_expiry_remove(control, proposal->volume, update);
+    if ((existing->features & GOSSIP_FEATURE_FREE_DELETED) != 0)
+        write_freed(control, index, *existing, update);
+    else
+        control_expiry_remove(control, proposal->volume, update);
     return (struct effect){0, proposal->volume};
 }
 
@@ -265,7 +306,9 @@ static struct effect change(struct gossip_control *control, uint64_t index,
     case CONTROL_SET:
         return set_volume(control, index, proposal, update);
     case CONTROL_DROP:
-        return drop_volume(control, proposal, update);
+        return drop_volume(control, index, proposal, update);
+    case CONTROL_FREE:
+        return free_volume(control, index, proposal, update);
     case CONTROL_DECIDE:
     case CONTROL_NOOP:
     case CONTROL_EXPIRE:

@@ -19,10 +19,14 @@ static void check_followers(const struct gossip_control *control)
 /* Both lists are searched by halves. */
 static void check_registry(const struct control_registry *registry)
 {
+    const size_t unfreed_n = control_registry_count_unfreed(registry);
+
     assert(registry->outcomes_n <= CONTROL_OUTCOMES_MAX);
     for (size_t i = 0; i < registry->n && registry->n <= VOLUMES_CHECKED_MAX; i++) {
         assert(i == 0 || replica_id_compare(&registry->by_id[i - 1]->id, &registry->by_id[i]->id) < 0);
-        assert(i == 0 || strcmp(registry->by_name[i - 1]->name, registry->by_name[i]->name) <= 0);
+        assert(control_record_is_freed(registry->by_name[i]) == (i >= unfreed_n));
+        assert(i == 0 || i == unfreed_n ||
+               strcmp(registry->by_name[i - 1]->name, registry->by_name[i]->name) <= 0);
     }
 }
 

@@ -295,7 +295,7 @@ static void replace_sequencer(struct gossip_control *control, const struct gossi
 void control_drive_report(struct gossip_control *control, const struct replica_id *from,
                           const struct gossip_report *report, struct gossip_update *update)
 {
-    const struct gossip_volume *volume = control_registry_find(&control->registry, &report->volume);
+    const struct gossip_volume *volume = gossip_control_volume(control, &report->volume);
     struct control_course *course;
     if (volume != NULL && report->claims_sequencer && report->epoch == volume->configuration.epoch)
         replace_sequencer(control, volume, from, update);
@@ -339,8 +339,8 @@ static void begin_changes(struct gossip_control *control, struct gossip_update *
         const struct gossip_volume *volume = control->registry.by_id[i];
         struct control_proposal step = {.change = CONTROL_CHANGE_LEARN};
         struct control_course *course;
-        if (volume->configuration.phase != GOSSIP_PHASE_FINAL || !wants_change(control, volume, &step) ||
-            (course = course_of(control, volume)) == NULL)
+        if (volume->configuration.phase != GOSSIP_PHASE_FINAL || control_record_is_freed(volume) ||
+            !wants_change(control, volume, &step) || (course = course_of(control, volume)) == NULL)
             continue;
         if (course->proposed <= control->registry.index)
             propose(control, course, volume, &step, update);

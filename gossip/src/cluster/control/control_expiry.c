@@ -3,6 +3,12 @@
  *   deleted ── EXPIRE ──────────────────────────────────▶ removed
  *      └── EXPIRE, if scheduled ──▶ erasing ── DROP ────────▲
  *
+ *   deleted ── FREE ────────────────────────────────────▶ freed ── EXPIRE ──▶ removed
+ *      └── FREE, if scheduled ────▶ erasing ── DROP ────────▲
+ *
+ * Outside of this module, a freed volume is gone. Its record stays until its day ends, because a node that has missed the
+ * deletion would otherwise take the volume for lost (control_audit.c), and would keep its data.
+ *
  * A volume expires after a day. The oldest deleted PVCs expire earlier if a new volume finds the registry almost full.
  * All members must apply an entry identically, so these constants are part of the protocol. */
 #include "cluster/control/control.h"

@@ -154,6 +154,7 @@ int control_feature_check(const struct gossip_control *control, const struct con
 {
     switch (proposal->kind) {
     case CONTROL_SET:
+    case CONTROL_FREE:
         return check_set(control, proposal, ret_older);
     case CONTROL_DELETE:
         return proposal->features == 0 ? 0 : check_set(control, proposal, ret_older);

@@ -42,8 +42,8 @@ static size_t count_volumes(const struct gossip_control *control, const struct g
                             bool *ret_stuck)
 {
     size_t n = 0;
-    for (size_t i = 0; i < control->registry.n; i++) {
-        const struct gossip_volume *volume = control->registry.by_name[i];
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
         struct gossip_seats seats;
         bool stuck;
         gossip_configuration_seats(&volume->configuration, &seats);

@@ -151,8 +151,8 @@ static bool may_leave(const struct gossip_control *control, const struct replica
 {
     if (!control_watch_waits_to_leave(control, store))
         return false;
-    for (size_t i = 0; i < control->registry.n; i++)
-        if (gossip_configuration_has_seat(&control->registry.by_id[i]->configuration, store))
+    for (size_t i = 0; i < gossip_control_volumes(control); i++)
+        if (gossip_configuration_has_seat(&gossip_control_volume_at(control, i)->configuration, store))
             return false;
     return true;
 }

@@ -214,9 +214,24 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
                                  history_valid(volume->history_ms));
 }
 
+bool control_record_is_freed(const struct gossip_volume *volume)
+{
+    return volume->deleted && (volume->features & GOSSIP_FEATURE_FREE_DELETED) != 0 &&
+           volume->bucket.erasure == GOSSIP_ERASURE_NONE;
+}
+
+bool gossip_volume_is_restorable(const struct gossip_volume *volume)
+{
+    return volume->deleted && volume->bucket.erasure != GOSSIP_ERASURE_RUNNING &&
+           !control_record_is_freed(volume);
+}
+
 /* A setting without its feature would bypass the upgrade rule. */
 static bool settings_allowed(const struct control_proposal *proposal)
 {
+    /* A live volume with this feature could never be undeleted. */
+    if (proposal->kind == CONTROL_FREE || (proposal->features & GOSSIP_FEATURE_FREE_DELETED) != 0)
+        return proposal->kind == CONTROL_FREE && proposal->features == GOSSIP_FEATURE_FREE_DELETED;
     if (proposal->kind == CONTROL_DROP ||
         (proposal->features != 0 && (proposal->kind == CONTROL_DELETE || proposal->kind == CONTROL_EXPIRE)))
         return proposal->features == GOSSIP_FEATURE_DISPOSAL;
@@ -248,6 +263,7 @@ static bool proposal_complete(const struct control_proposal *proposal)
                (proposal->voters_n > 0) == (proposal->change == CONTROL_CHANGE_JOIN);
     case CONTROL_SET:
     case CONTROL_DROP:
+    case CONTROL_FREE:
         return proposal->name[0] != '\0' && !replica_id_is_zero(&proposal->volume) && proposal->features != 0;
     case CONTROL_DECIDE:
     case CONTROL_NOOP:

@@ -21,14 +21,27 @@ void control_registry_close(struct control_registry *registry)
     memset(registry, 0, sizeof *registry);
 }
 
+struct name_key {
+    bool is_freed;
+    const char *name;
+    bool deleted;
+    const struct replica_id *id; /* NULL: any */
+};
+
 /* Order in by_name. At most one of a name is live, so the live one is found by (name, live). */
-static int compare_names(const struct gossip_volume *volume, const char *name, bool deleted,
-                         const struct replica_id *id)
+static int compare_names(const struct gossip_volume *volume, const struct name_key *key)
 {
-    int rv = strcmp(volume->name, name);
+    int rv = (int)control_record_is_freed(volume) - (int)key->is_freed;
     if (rv == 0)
-        rv = (int)volume->deleted - (int)deleted;
-    return rv != 0 || id == NULL ? rv : replica_id_compare(&volume->id, id);
+        rv = strcmp(volume->name, key->name);
+    if (rv == 0)
+        rv = (int)volume->deleted - (int)key->deleted;
+    return rv != 0 || key->id == NULL ? rv : replica_id_compare(&volume->id, key->id);
+}
+
+static struct name_key key_of(const struct gossip_volume *volume)
+{
+    return (struct name_key){control_record_is_freed(volume), volume->name, volume->deleted, &volume->id};
 }
 
 static int compare_id_key(const void *id, const void *item)
@@ -36,16 +49,9 @@ static int compare_id_key(const void *id, const void *item)
     return replica_id_compare(id, &(*(struct gossip_volume *const *)item)->id);
 }
 
-struct name_key {
-    const char *name;
-    bool deleted;
-    const struct replica_id *id;
-};
-
 static int compare_name_key(const void *wanted, const void *item)
 {
-    const struct name_key *key = wanted;
-    return -compare_names(*(struct gossip_volume *const *)item, key->name, key->deleted, key->id);
+    return -compare_names(*(struct gossip_volume *const *)item, wanted);
 }
 
 static size_t place_of_id(const struct control_registry *registry, const struct replica_id *id)
@@ -55,10 +61,8 @@ static size_t place_of_id(const struct control_registry *registry, const struct 
 }
 
 /* Among the first n. */
-static size_t place_of_name(const struct control_registry *registry, size_t n, const char *name, bool deleted,
-                            const struct replica_id *id)
+static size_t place_of_name(const struct control_registry *registry, size_t n, struct name_key key)
 {
-    const struct name_key key = {name, deleted, id};
     return replica_array_lower_bound(registry->by_name, n, sizeof registry->by_name[0], &key,
                                      compare_name_key);
 }
@@ -72,20 +76,29 @@ struct gossip_volume *control_registry_find(const struct control_registry *regis
 
 struct gossip_volume *control_registry_find_name(const struct control_registry *registry, const char *name)
 {
-    size_t at = place_of_name(registry, registry->n, name, false, NULL);
-    return at < registry->n && compare_names(registry->by_name[at], name, false, NULL) == 0
-               ? registry->by_name[at]
-               : NULL;
+    const struct name_key key = {.name = name};
+    size_t at = place_of_name(registry, registry->n, key);
+    return at < registry->n && compare_names(registry->by_name[at], &key) == 0 ? registry->by_name[at] : NULL;
 }
 
 struct gossip_volume *control_registry_find_deleted(const struct control_registry *registry, const char *name)
 {
+    const struct name_key key = {.name = name, .deleted = true};
     struct gossip_volume *found = NULL;
-    for (size_t at = place_of_name(registry, registry->n, name, true, NULL);
-         at < registry->n && compare_names(registry->by_name[at], name, true, NULL) == 0; at++)
+    for (size_t at = place_of_name(registry, registry->n, key);
+         at < registry->n && compare_names(registry->by_name[at], &key) == 0; at++)
         if (found == NULL || registry->by_name[at]->index > found->index)
             found = registry->by_name[at];
     return found;
+}
+
+size_t control_registry_count_unfreed(const struct control_registry *registry)
+{
+    /* Loops over all volumes ask in each iteration, and most registries have no freed volume. */
+    if (registry->n == 0 || !control_record_is_freed(registry->by_name[registry->n - 1]))
+        return registry->n;
+
+    return place_of_name(registry, registry->n, (struct name_key){.is_freed = true, .name = ""});
 }
 
 static void move_in(struct gossip_volume **list, size_t n, size_t at, struct gossip_volume *volume)
@@ -120,7 +133,7 @@ static int grow(struct control_registry *registry)
 
 static size_t place_in_names(const struct control_registry *registry, const struct gossip_volume *volume)
 {
-    return place_of_name(registry, registry->n, volume->name, volume->deleted, &volume->id);
+    return place_of_name(registry, registry->n, key_of(volume));
 }
 
 int control_registry_put(struct control_registry *registry, const struct gossip_volume *volume)
@@ -131,7 +144,7 @@ int control_registry_put(struct control_registry *registry, const struct gossip_
         move_out(registry->by_name, registry->n, place_in_names(registry, known));
         *known = copy;
         registry->recent[registry->changes++ % CONTROL_RECENT_MAX] = known;
-        at = place_of_name(registry, registry->n - 1, known->name, known->deleted, &known->id);
+        at = place_of_name(registry, registry->n - 1, key_of(known));
         move_in(registry->by_name, registry->n - 1, at, known);
         return 0;
     }

@@ -27,6 +27,7 @@ enum control_kind {
     CONTROL_SET,    /* a volume's features and settings */
     CONTROL_DECIDE, /* a verdict; the id of the proposal is the attempt */
     CONTROL_DROP,   /* removes a volume whose erasure has ended */
+    CONTROL_FREE,   /* ends the day of a deleted volume now */
     CONTROL_KINDS
 };
 
@@ -85,6 +86,8 @@ bool control_record_settings_valid(const struct gossip_settings *settings);
 uint32_t control_record_features_needed(const struct control_proposal *proposal);
 /* Every other successful outcome names a volume. */
 bool control_record_is_verdict(const struct control_outcome *outcome);
+/* Whether the record only says that its volume is gone (control_expiry.c). */
+bool control_record_is_freed(const struct gossip_volume *volume);
 
 /* What a record may hold: also "." and "..", which nobody may give any more (gossip_volume_name_valid). */
 bool control_record_name_valid(const char *text, size_t n);
@@ -100,7 +103,8 @@ int control_record_decode_proposal(const uint8_t *data, size_t n, struct control
 #define CONTROL_RECENT_MAX 64 /* A follower that has missed more changes looks at all volumes. */
 
 struct control_registry {
-    struct gossip_volume **by_id, **by_name; /* by_name: by name, the live one first */
+    struct gossip_volume **by_id,
+        **by_name; /* by_name: by name, the live one first, and all freed ones last */
     size_t n, capacity;
     uint64_t index;                      /* of the last entry applied */
     uint64_t term;                       /* of that entry; on copies 0 */
@@ -128,6 +132,8 @@ struct gossip_volume *control_registry_find_name(const struct control_registry *
 /* Of the deleted volumes of that name the one that was deleted last. */
 struct gossip_volume *control_registry_find_deleted(const struct control_registry *registry,
                                                     const char *name);
+/* How many volumes precede the freed ones in by_name. */
+size_t control_registry_count_unfreed(const struct control_registry *registry);
 /* Adds or replaces by id (copied). Errors: NOMEM. */
 int control_registry_put(struct control_registry *registry, const struct gossip_volume *volume);
 void control_registry_remove(struct control_registry *registry, const struct replica_id *id);

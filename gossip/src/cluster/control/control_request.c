@@ -49,7 +49,8 @@ static int make_proposal(const struct gossip_control *control, const struct goss
         [GOSSIP_CONTROL_CREATE] = CONTROL_CREATE, [GOSSIP_CONTROL_RENAME] = CONTROL_RENAME,
         [GOSSIP_CONTROL_DELETE] = CONTROL_DELETE, [GOSSIP_CONTROL_UNDELETE] = CONTROL_UNDELETE,
         [GOSSIP_CONTROL_LOOKUP] = CONTROL_LOOKUP, [GOSSIP_CONTROL_VOTERS] = CONTROL_CHANGE,
-        [GOSSIP_CONTROL_SET] = CONTROL_SET,       [GOSSIP_CONTROL_DROP] = CONTROL_DROP};
+        [GOSSIP_CONTROL_SET] = CONTROL_SET,       [GOSSIP_CONTROL_DROP] = CONTROL_DROP,
+        [GOSSIP_CONTROL_FREE] = CONTROL_FREE};
     struct control_proposal proposal = {.kind = KINDS[request->kind],
                                         .base = control->registry.index,
                                         .version = request->version,
@@ -77,6 +78,12 @@ static int make_proposal(const struct gossip_control *control, const struct goss
         proposal.features = GOSSIP_FEATURE_DISPOSAL;
         proposal.volume = request->erased;
         proposal.epoch = request->base;
+    }
+    if (request->kind == GOSSIP_CONTROL_FREE) {
+        if (replica_id_is_zero(&request->erased))
+            return REPLICA_E_INVALID;
+        proposal.features = GOSSIP_FEATURE_FREE_DELETED;
+        proposal.volume = request->erased;
     }
     if (!gives_valid_name(&proposal))
         return REPLICA_E_INVALID;
@@ -582,8 +589,11 @@ static bool admit_proposal(const struct gossip_control *control, const struct go
     static const char *const ACTIONS[CONTROL_KINDS] = {[CONTROL_RENAME] = "rename",
                                                        [CONTROL_DELETE] = "delete",
                                                        [CONTROL_CHANGE] = "voters",
-                                                       [CONTROL_SET] = "set"};
-    const struct gossip_volume *volume = gossip_control_volume_by_name(control, proposal->name);
+                                                       [CONTROL_SET] = "set",
+                                                       [CONTROL_FREE] = "free_deleted"};
+    const struct gossip_volume *volume = proposal->kind == CONTROL_FREE
+                                             ? gossip_control_volume(control, &proposal->volume)
+                                             : gossip_control_volume_by_name(control, proposal->name);
     const char *action =
         proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
     const bool is_permitted =

@@ -123,8 +123,8 @@ void control_takeover_timer(struct gossip_control *control, struct gossip_update
 
 bool control_takeover_is_seated(const struct gossip_control *control, const struct replica_id *store)
 {
-    for (size_t i = 0; i < control->registry.n; i++)
-        if (gossip_configuration_has_seat(&control->registry.by_id[i]->configuration, store))
+    for (size_t i = 0; i < gossip_control_volumes(control); i++)
+        if (gossip_configuration_has_seat(&gossip_control_volume_at(control, i)->configuration, store))
             return true;
     return false;
 }

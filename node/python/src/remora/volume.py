@@ -9,6 +9,7 @@ import functools
 import io
 import os
 import secrets
+import warnings
 from collections.abc import Iterator, Sequence
 from datetime import datetime, timedelta
 from pathlib import PurePosixPath
@@ -138,6 +139,8 @@ class Volume(MissingInVolume):
         if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
             known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(path, bucket, encrypt))
+            if known.get("warning"):  # The volume is new, and a deleted one of this name can be restored.
+                warnings.warn(known["warning"], stacklevel=2)
         elif bucket is not None or encrypt:
             raise Invalid("`bucket` and `encrypt` need create_if_missing=True; to give a volume a bucket, call volume.bucket(url)")
         else:

@@ -168,6 +168,8 @@ bool node_full_refused_recently(struct node *node);
 void node_full_describe(struct node *node, char ret_text[NODE_FULL_TEXT]);
 /* As gossip_space_advise, for this node. */
 void node_full_advise(const struct node *node, char ret_text[GOSSIP_SPACE_ADVICE_SIZE]);
+/* Whether writes on this node fail because of its store. If so, ret_text has the cause and the remedy. */
+bool node_full_fails_writes(struct node *node, char ret_text[NODE_SPACE_TEXT]);
 /* Contents were filled by a job (ingest): the next sync must cover them. */
 void node_step_contents_filled(struct node *node);
 /* Tells the peer of the reads since the last step. Every step begins with this. */

@@ -1,6 +1,10 @@
 /* A voter that has no space for commits reports it: in the log, to `remora doctor` and as a metric. The writer gets an
- * error, but is often on another machine. It also logs the history that it frees to avoid that. */
+ * error, but is often on another machine. It also logs the history that it frees to avoid that.
+ *
+ * Any node tells `remora status` whether its own writes find space. */
 #include "daemon/shell/node_internal.h"
+
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -88,4 +92,46 @@ bool node_full_is_full(struct node *node, const struct node_capacity *capacity)
         return true;
     return node_votes(node) && (capacity->free == 0 || (node_full_refused_recently(node) &&
                                                         capacity->free <= free_then + free_then / 8));
+}
+
+/* Writes on this node */
+
+void node_full_check_writes(struct node *node)
+{
+    struct node_full *full = &node->space.full;
+    const uint64_t refused = node->make_space.queue.refused_writes;
+    if (refused == full->writes_seen)
+        return;
+
+    full->writes_seen = refused;
+    full->write_refused_ms = node_now_ms();
+    full->writable_then = node_space_measure(node).writable;
+    full->pins_then = gossip_peer_pins(node->peer);
+}
+
+/* Writes stop just above --free-space, so a disk that they have filled is not `low`. */
+static bool lacks_space_for_writes(struct node *node)
+{
+    const struct node_full *full = &node->space.full;
+    const uint64_t writable = node_space_measure(node).writable;
+
+    /* A voter may still free history for a write. */
+    if (!node_votes(node) && writable < REPLICA_CHUNK_SIZE)
+        return true;
+
+    /* The measure takes pinned data for evictable, so a refusal counts too, until space is freed or a pin is released. */
+    const bool has_gained =
+        writable > full->writable_then + REPLICA_CHUNK_SIZE || gossip_peer_pins(node->peer) < full->pins_then;
+    return full->write_refused_ms != 0 && node_now_ms() < full->write_refused_ms + RECENT_MS && !has_gained;
+}
+
+bool node_full_fails_writes(struct node *node, char ret_text[NODE_SPACE_TEXT])
+{
+    if (node_space_refuses(node, true, ret_text, NODE_SPACE_TEXT) != 0)
+        return true;
+    if (!lacks_space_for_writes(node))
+        return false;
+
+    node_space_advise(node, true, ret_text, NODE_SPACE_TEXT);
+    return true;
 }

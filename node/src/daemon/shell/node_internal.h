@@ -184,7 +184,15 @@ struct node_full {
     uint64_t free_then;  /* The free capacity at that time. */
     bool is_told;        /* Other nodes know that the store is full. */
     uint64_t log_at_ms;  /* No further line is logged before this time. */
+
+    /* Writes on this node, also on a cache, that have found no space. */
+    uint64_t writes_seen;      /* their number at the last check */
+    uint64_t write_refused_ms; /* when it last rose; 0: never */
+    uint64_t writable_then;    /* the space for writes at that time */
+    size_t pins_then;
 };
+/* Notes the refusals of the queue for space. Called at once, before the refused writer can release what it has written. */
+void node_full_check_writes(struct node *node);
 /* Logs new refusals, at most once a minute. Called every second. */
 void node_full_check(struct node *node);
 /* Whether other nodes should show this store as full. */

@@ -55,6 +55,7 @@ static void run_round(void *context)
         replica_space_queue_round(&node->make_space.queue, &space, node_now_ms());
     const struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_MAKE_SPACE, .bytes = order.bytes, .is_write = order.is_write};
+    node_full_check_writes(node);
     switch (order.kind) {
     case REPLICA_SPACE_IDLE:
         node->make_space.is_busy = false;
@@ -75,9 +76,12 @@ bool node_make_space(struct node *node, struct replica_space_waiter *waiter)
     if (node->ending || node->failed != 0)
         return false;
     (void)node_space_update(node);
-    if (node->space.no_files /* Eviction frees no descriptors. */ ||
-        !replica_space_queue_add(&node->make_space.queue, waiter))
+    if (node->space.no_files) /* Eviction frees no descriptors. */
         return false;
+    if (!replica_space_queue_add(&node->make_space.queue, waiter)) {
+        node_full_check_writes(node);
+        return false;
+    }
     if (!node->make_space.is_busy)
         schedule_round(node, 0);
     return true;

@@ -3,6 +3,7 @@
 #include "daemon/audit/audit.h"
 #include "daemon/audit/life.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
 #define POLL_MS 20
@@ -140,6 +141,17 @@ void api_audit_heads(struct api_call *call)
 void api_audit_nodes(struct api_call *call)
 {
     ask_voter(call, AUDIT_MESSAGE_ASK_NODES);
+}
+
+bool api_audit_is_blocking(const struct api_call *call, char *ret_text, size_t n)
+{
+    const int error = audit_life_status(audit_of(call)).error;
+    if (error == 0 || !audit_volumes_any(audit_of(call)))
+        return false;
+
+    snprintf(ret_text, n, "the audit log cannot be written (%s), so audited volumes refuse access; %s",
+             audit_writer_error_text(error), audit_writer_remedy(error));
+    return true;
 }
 
 /* node.doctor */

@@ -10,6 +10,8 @@ void api_audit_info(struct api_call *call);
 void api_audit_heads(struct api_call *call);
 void api_audit_nodes(struct api_call *call);
 void api_audit_diagnose(struct api_call *call, struct doctor_report *report);
+/* Whether audited volumes refuse all access, because the log cannot be written. If so, ret_text says why. */
+bool api_audit_is_blocking(const struct api_call *call, char *ret_text, size_t n);
 
 /* audit_call.c: the records of calls. Those that return a code have answered the call unless it is 0. */
 /* Before the method runs. */

@@ -2,6 +2,7 @@
  * methods.c specifies. */
 #include "services/api/api_internal.h"
 #include "services/api/audit.h"
+#include "services/api/methods.h"
 
 #include "daemon/audit/audit.h"
 #include "replica/view_sub.h"
@@ -97,8 +98,10 @@ static bool find_subject(const struct api_call *call, const char *key, struct su
     *ret_subject = (struct subject){.name = {word.text, at == NULL ? word.size : (size_t)(at - word.text)}};
     if (at != NULL)
         ret_subject->version = (struct replica_path){at + 1, word.size - ret_subject->name.size - 1};
-    (void)audit_volumes_find(audit_of(call), word.text, ret_subject->name.size,
-                             strcmp(call->method->name, "volume.undelete") == 0, &ret_subject->volume);
+    const bool is_deleted =
+        call->method->run == api_volume_undelete || call->method->run == api_volume_free_deleted;
+    (void)audit_volumes_find(audit_of(call), word.text, ret_subject->name.size, is_deleted,
+                             &ret_subject->volume);
     return true;
 }
 

@@ -297,6 +297,8 @@ int api_params_get_version(struct api_call *call, const char *key, const struct 
                            struct replica_view_version *ret_version);
 /* A member by its name, or by its store's id in hex; of several with one name, the one that is alive. */
 int api_params_find_member(struct api_call *call, const char *text, size_t n, struct replica_id *ret_store);
+/* Whether a deleted volume of this name can be undeleted. */
+bool api_params_is_restorable(const struct api_call *call, const char *name);
 /* Of the volumes that the caller may read, the one whose name was probably meant. Empty: none is like it. */
 struct node_guess api_params_guess_volume(const struct api_call *call, const char *name);
 /* 0, or the call is answered DENIED. */

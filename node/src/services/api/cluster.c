@@ -9,6 +9,7 @@
 #include "gossip/scope.h"
 #include "replica/bookkeeping.h"
 #include "services/api/api_internal.h"
+#include "services/api/audit.h"
 #include "services/api/feature.h"
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
@@ -308,6 +309,16 @@ static void pack_unhealthy_stores(struct api_call *call, struct api_pack *out)
     api_pack_page(out, "unhealthy_stores", &call->page);
 }
 
+static void pack_write_problem(struct api_call *call, struct api_pack *out)
+{
+    char text[NODE_SPACE_TEXT];
+    const bool has_problem =
+        node_full_fails_writes(api_node(call->api), text) || api_audit_is_blocking(call, text, sizeof text);
+
+    if (api_pack_has(out, "write_problem", has_problem))
+        api_pack_cstr(out, "write_problem", text);
+}
+
 static void pack_dials_only(struct api_call *call, struct api_pack *out)
 {
     const struct gossip_member *member = gossip_peer_member(api_peer(call));
@@ -350,6 +361,7 @@ void api_cluster_status(struct api_call *call)
     api_pack_uint(&call->result, "members", gossip_member_alive(member));
     pack_volumes(call, &call->result);
     pack_unhealthy_stores(call, &call->result);
+    pack_write_problem(call, &call->result);
     pack_dials_only(call, &call->result);
     pack_refusals(call, &call->result);
     pack_unpublished(call, &call->result);

@@ -111,7 +111,8 @@ static void look_at_space(struct api_call *call, struct doctor_report *report)
         return;
     node_full_describe(api_node(call->api), usage);
     doctor_say(report, "room", DOCTOR_WRONG,
-               "raise --capacity, free disk space, free history (`remora volume gc --history NAME`), or "
+               "raise --capacity, free disk space, free history (`remora volume gc --history NAME`) or what "
+               "else `remora volume info --space` shows, or "
                "move volumes to other voters (`remora volume voters --set`)",
                "this voter %s: %s",
                capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"

@@ -62,6 +62,7 @@ void api_volume_info(struct api_call *call);
 void api_volume_rename(struct api_call *call);
 void api_volume_delete(struct api_call *call);
 void api_volume_undelete(struct api_call *call);
+void api_volume_free_deleted(struct api_call *call);
 
 /* volume_recover.c */
 void api_volume_recover(struct api_call *call);
@@ -184,6 +185,7 @@ void api_fs_put(struct api_call *call);
 
 /* volume_space.c */
 void api_volume_space(struct api_call *call);
+void api_volume_space_of_node(struct api_call *call);
 
 /* volume_free_history.c */
 void api_volume_collect(struct api_call *call);

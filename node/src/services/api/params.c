@@ -279,12 +279,12 @@ static void look_up(struct api_call *call, const char name[GOSSIP_VOLUME_NAME_MA
     api_request(call, &request, looked_up, NULL);
 }
 
-static bool was_deleted(const struct api_call *call, const char *name)
+bool api_params_is_restorable(const struct api_call *call, const char *name)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
-        if (volume->deleted && strcmp(volume->name, name) == 0)
+        if (gossip_volume_is_restorable(volume) && strcmp(volume->name, name) == 0)
             return true;
     }
     return false;
@@ -337,7 +337,7 @@ static void fail_no_volume(struct api_call *call, const char *name)
                       "%s is a rescued copy, not a volume; `remora ls`, `cat` and `get` read it, and `remora "
                       "discard` drops it",
                       name);
-    else if (was_deleted(call, name))
+    else if (api_params_is_restorable(call, name))
         api_call_fail(call, REPLICA_E_NOTFOUND,
                       "the volume \"%s\" was deleted; `remora volume undelete %s` restores it", name, name);
     else if (begins_with_scheme(name))

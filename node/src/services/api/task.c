@@ -15,11 +15,21 @@ void api_task_mark(struct api_call *call, int line)
     call->tasks.stack[call->tasks.depth - 1].line = line;
 }
 
+/* A task may rely on a replica that it has seen before an await. Only a freed volume loses its replica that soon. */
+static bool has_lost_replica(const struct api_call *call)
+{
+    return gossip_control_is_freed(gossip_peer_control(api_peer(call)), &call->volume_id) &&
+           api_call_replica(call) == NULL;
+}
+
 static void run_tasks(struct api_call *call)
 {
     struct api_tasks *tasks = &call->tasks;
     if (tasks->is_running)
         return;
+    if (api_call_goes_on(call) && has_lost_replica(call))
+        api_call_fail(call, REPLICA_E_DELETED, NULL);
+
     tasks->is_running = true;
     while (api_call_goes_on(call) && tasks->depth > 0 && !tasks->is_waiting) {
         tasks->has_awaited = false;

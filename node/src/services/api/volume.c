@@ -13,10 +13,12 @@
 #include "replica/horizon.h"
 #include "replica/tag.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define PROBE_REASON_MAX 1024
+#define WARNING_MAX      (256 + 4 * GOSSIP_VOLUME_NAME_MAX)
 
 struct naming {
     char name[GOSSIP_VOLUME_NAME_MAX + 2],
@@ -140,9 +142,26 @@ struct creating {
     struct naming naming; /* first, because reply_changed takes the state for it */
     struct gossip_peer_request request;
     struct api_bucket_choice bucket;
+    struct replica_id known; /* the volume of that name before the call; zero: none */
     int probe_code;
     char probe_reason[PROBE_REASON_MAX];
 };
+
+/* A job that creates its volume if it is missing would otherwise start from nothing, and hide a deletion by mistake. */
+static void warn_of_deleted(struct api_call *call, const struct gossip_volume *volume)
+{
+    const struct creating *creating = call->state;
+    char warning[WARNING_MAX];
+
+    if (replica_id_equal(&volume->id, &creating->known) || !api_params_is_restorable(call, volume->name))
+        return;
+
+    snprintf(warning, sizeof warning,
+             "volume %s is new and empty, but a deleted volume of that name can still be restored: run "
+             "`remora volume rename %s %.60s-new`, and then `remora volume undelete %s`",
+             volume->name, volume->name, volume->name, volume->name);
+    api_pack_cstr(&call->result, "warning", warning);
+}
 
 static void reply_created(struct api_call *call)
 {
@@ -165,7 +184,10 @@ static void reply_created(struct api_call *call)
                       "a volume \"%s\" already exists without the requested encryption or audit setting; "
                       "change it with `remora volume set`",
                       volume->name);
-    else
+    else if (call->code == 0 && volume != NULL) {
+        warn_of_deleted(call, volume);
+        api_volume_reply(call, volume);
+    } else
         reply_changed(call);
 }
 
@@ -241,6 +263,11 @@ static int read_creation(struct api_call *call, struct creating *creating)
         return REPLICA_E_INVALID;
     creating->bucket.requires_encryption =
         (request->settings.safeguards_on & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0;
+
+    const struct gossip_volume *known = gossip_control_volume_by_name(control_of(call), name);
+    if (known != NULL)
+        creating->known = known->id;
+
     request->kind = GOSSIP_CONTROL_CREATE;
     request->name = name;
     request->version = creating->naming.version = (uint32_t)version;
@@ -326,6 +353,32 @@ void api_volume_delete(struct api_call *call)
 void api_volume_undelete(struct api_call *call)
 {
     change_name(call, (struct gossip_control_request){.kind = GOSSIP_CONTROL_UNDELETE});
+}
+
+/* Deleted volumes can share a name, so the id says which of them the user has confirmed. */
+void api_volume_free_deleted(struct api_call *call)
+{
+    struct naming *naming = api_call_state(call, sizeof *naming, free);
+    API_TASK (call) {
+        if (API_PARAMS(call, API_NAME("name", naming->name, sizeof naming->name, API_REQUIRED),
+                       API_ID("id", &naming->id, API_REQUIRED)) != 0)
+            return;
+
+        API_AWAIT(call, api_request_await(
+                            call, &(struct gossip_peer_request){.kind = GOSSIP_PEER_CONTROL,
+                                                                .control = {.kind = GOSSIP_CONTROL_FREE,
+                                                                            .name = naming->name,
+                                                                            .erased = naming->id}}));
+
+        if (call->code == 0)
+            api_call_reply_nil(call);
+        else if (call->code == REPLICA_E_NOTFOUND || call->code == REPLICA_E_INVALID)
+            api_call_fail(call, call->code,
+                          "there is no such deleted volume \"%s\"; `remora volume list --deleted` lists them",
+                          naming->name);
+        else
+            reply_changed(call);
+    }
 }
 
 /* Whether a listing may end before the volume at that place: deleted ones may share a name, and the next page

@@ -1,4 +1,4 @@
-/* volume.space: this node's bytes by the reason for which they stay, and who holds them (gossip/holdings.h). */
+/* volume.space and node.space: this node's bytes by the reason for which they stay, and who holds them (gossip/holdings.h). */
 #include "services/api/methods.h"
 
 #include "fs/mount/mount.h"
@@ -27,6 +27,7 @@ static const char *const REASONS[GOSSIP_HOLDING_REASONS] = {
 };
 
 struct space {
+    struct replica_id volume; /* zero: all */
     struct gossip_holdings *holdings;
     int code; /* of the last piece of the scan */
     uint64_t told_ms;
@@ -40,6 +41,11 @@ static void free_space(void *state)
     struct space *space = state;
     gossip_holdings_destroy(&space->holdings);
     free(space);
+}
+
+static bool is_for_all(const struct space *space)
+{
+    return replica_id_is_zero(&space->volume);
 }
 
 struct draft_count {
@@ -75,8 +81,9 @@ static bool count_next_view(struct api_call *call, struct space *space)
         space->view = info->options.id;
         space->has_more_drafts |= replica_view_each_draft(view, count_draft, &count) != 0;
         space->draft_bytes += count.bytes;
-        struct gossip_holding holding = {.reason = GOSSIP_HOLDING_OTHER_VOLUMES, .bytes = count.bytes};
-        if (replica_id_equal(&info->options.volume, &call->volume_id)) {
+        struct gossip_holding holding = {
+            .reason = GOSSIP_HOLDING_OTHER_VOLUMES, .volume = info->options.volume, .bytes = count.bytes};
+        if (is_for_all(space) || replica_id_equal(&info->options.volume, &space->volume)) {
             gossip_member_self(gossip_peer_member(api_peer(call)), &self);
             holding.reason = GOSSIP_HOLDING_DRAFTS;
             holding.node = self.store;
@@ -128,10 +135,94 @@ static int compare_holders(const void *a, const void *b)
                                       : (one->bytes < two->bytes) - (one->bytes > two->bytes);
 }
 
+static void pack_holders(struct api_call *call, const struct gossip_holdings_report *report,
+                         const struct replica_id *volume)
+{
+    const struct gossip_holding *holders[GOSSIP_HOLDERS_MAX];
+    size_t n = 0;
+
+    for (size_t i = 0; i < report->holders_n; i++)
+        if (report->holders[i].bytes > 0 && replica_id_equal(&report->holders[i].volume, volume))
+            holders[n++] = &report->holders[i];
+    qsort(holders, n, sizeof(const struct gossip_holding *), compare_holders);
+
+    api_pack_list(&call->result, "holders");
+    for (size_t i = 0; i < n; i++)
+        pack_holder(call, holders[i]);
+    api_pack_end(&call->result);
+}
+
+/* The volumes of node.space */
+
+static uint64_t total_of(const struct gossip_holdings_volume *volume)
+{
+    uint64_t total = 0;
+
+    for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++)
+        total += volume->bytes[i];
+    return total;
+}
+
+/* The largest first. */
+static int compare_volumes(const void *a, const void *b)
+{
+    const uint64_t one = total_of(*(const struct gossip_holdings_volume *const *)a),
+                   two = total_of(*(const struct gossip_holdings_volume *const *)b);
+    return (one < two) - (one > two);
+}
+
+/* A volume that has left the registry has no name. */
+static void pack_volume(struct api_call *call, const struct gossip_holdings_report *report,
+                        const struct gossip_holdings_volume *volume)
+{
+    const struct gossip_volume *entry =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &volume->id);
+    struct api_pack *out = &call->result;
+
+    api_pack_map(out, NULL);
+    pack_text(out, "name", entry != NULL ? entry->name : NULL);
+    api_pack_id(out, "id", &volume->id);
+    api_pack_bool(out, "deleted", entry == NULL || entry->deleted);
+    api_pack_uint(out, "total", total_of(volume));
+
+    api_pack_map(out, "reasons");
+    for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++)
+        api_pack_uint(out, REASONS[i], volume->bytes[i]);
+    api_pack_end(out);
+
+    pack_holders(call, report, &volume->id);
+    api_pack_end(out);
+}
+
+/* Errors: NOMEM. */
+static int pack_volumes(struct api_call *call, const struct gossip_holdings_report *report)
+{
+    const struct gossip_holdings_volume **volumes =
+        calloc(report->volumes_n + 1, sizeof(const struct gossip_holdings_volume *));
+    size_t n = 0;
+    if (volumes == NULL)
+        return REPLICA_E_NOMEM;
+
+    for (size_t i = 0; i < report->volumes_n; i++)
+        if (total_of(&report->volumes[i]) > 0)
+            volumes[n++] = &report->volumes[i];
+    qsort(volumes, n, sizeof(const struct gossip_holdings_volume *), compare_volumes);
+
+    api_pack_list(&call->result, "volumes");
+    for (size_t i = 0; i < n && i < API_ENTRIES_MAX; i++)
+        pack_volume(call, report, volumes[i]);
+    api_pack_end(&call->result);
+    api_pack_bool(&call->result, "more", n > API_ENTRIES_MAX);
+
+    free(volumes);
+    return 0;
+}
+
+/* The call */
+
 static void reply_space(struct api_call *call, const struct space *space)
 {
     const struct gossip_holdings_report report = gossip_holdings_report(space->holdings);
-    const struct gossip_holding *holders[GOSSIP_HOLDERS_MAX];
     struct replica_contents_totals totals;
     struct gossip_member_record self;
     replica_contents_totals(api_contents(call), &totals);
@@ -146,14 +237,14 @@ static void reply_space(struct api_call *call, const struct space *space)
         api_pack_uint(&call->result, REASONS[i], report.bytes[i]);
     api_pack_uint(&call->result, "overhead", other);
     api_pack_end(&call->result);
-    for (size_t i = 0; i < report.holders_n; i++)
-        holders[i] = &report.holders[i];
-    qsort(holders, report.holders_n, sizeof(const struct gossip_holding *), compare_holders);
-    api_pack_list(&call->result, "holders");
-    for (size_t i = 0; i < report.holders_n; i++)
-        if (holders[i]->bytes > 0)
-            pack_holder(call, holders[i]);
-    api_pack_end(&call->result);
+
+    if (!is_for_all(space)) {
+        pack_holders(call, &report, &space->volume);
+    } else if (pack_volumes(call, &report) != 0) {
+        api_call_fail(call, REPLICA_E_NOMEM, NULL);
+        return;
+    }
+
     api_pack_list(&call->result, "warnings");
     if (report.silent_n > 0)
         api_pack_cstr(&call->result, NULL,
@@ -176,11 +267,13 @@ static void tell_progress(struct api_call *call, struct space *space)
     api_call_progress_now(call, done, done > totals.bytes ? done : totals.bytes);
 }
 
-void api_volume_space(struct api_call *call)
+/* volume: zero for all. */
+static void scan(struct api_call *call, struct replica_id volume)
 {
     struct space *space = api_call_state(call, sizeof *space, free_space);
     API_TASK (call) {
-        space->code = gossip_peer_holdings_new(api_peer(call), &call->volume_id, &space->holdings);
+        space->volume = volume;
+        space->code = gossip_peer_holdings_new(api_peer(call), &volume, &space->holdings);
         while (space->holdings != NULL &&
                ((space->code = gossip_holdings_continue(space->holdings)) == REPLICA_E_AGAIN ||
                 space->code == REPLICA_E_BUSY)) {
@@ -198,4 +291,14 @@ void api_volume_space(struct api_call *call)
         }
         reply_space(call, space);
     }
+}
+
+void api_volume_space(struct api_call *call)
+{
+    scan(call, call->volume_id);
+}
+
+void api_volume_space_of_node(struct api_call *call)
+{
+    scan(call, (struct replica_id){{0}});
 }

@@ -203,6 +203,8 @@ static const struct cli_option CLUSTER_FORGET[] = {
 static const struct cli_option GC[] = {
     {0, "dry-run", CLI_FLAG, NULL, "only report how much space would be freed"},
     {0, "history", CLI_TEXT, "NAME", "instead, free the history of this volume on all its voters"},
+    {0, "deleted", CLI_FLAG, NULL, "instead, free deleted volumes now, so that they cannot be undeleted"},
+    {'y', "yes", CLI_FLAG, NULL, "with --deleted, do not ask for confirmation"},
     END};
 static const struct cli_option VERIFY[] = {LOCAL, END};
 static const struct cli_option VOLUME_RENAME[] = {{'y', "yes", CLI_FLAG, NULL, "do not ask for confirmation"},
@@ -541,10 +543,13 @@ const struct cli_verb CLI_VERBS[] = {
      "NAME consists of 1 to 64 letters, digits, \"-\", \"_\" or \".\", and cannot be \".\" or \"..\".",
      VOLUME_CREATE, 1, 1, cli_verb_volume_create},
     {"volume list", "", "list the volumes", NULL, VOLUME_LIST, 0, 0, cli_verb_volume_list},
-    {"volume info", "NAME", "show a volume's size, files, voters and last commit",
+    {"volume info", "[NAME]", "show a volume's size, files, voters and last commit",
      "With --space, it scans this node's store instead, and shows its bytes by reason: current files, tags,\n"
-     "open views, pending commits, drafts, history, pins and cache. Each byte counts for the first of these.",
-     VOLUME_INFO, 1, 1, cli_verb_volume_info},
+     "open views, pending commits, drafts, history, pins and cache. Each byte counts for the first of "
+     "these.\n"
+     "Without NAME, --space shows which volumes, tags and histories hold this node's disk, and what frees "
+     "them.",
+     VOLUME_INFO, 0, 1, cli_verb_volume_info},
     {"volume set", "NAME", "change a volume's settings",
      "The settings are stored in the volume and apply on all nodes. `volume info` shows them. All voters of\n"
      "the volume and all members of the control log must run a version of Remora that supports them.",
@@ -576,7 +581,9 @@ const struct cli_verb CLI_VERBS[] = {
      "vote for. Evicted data is fetched again when it is next read. With --history, the voters of a\n"
      "volume free its overwritten and deleted versions now, except for tagged data, lost versions, open\n"
      "files and what open views show. Freed versions cannot be restored. With NAME, the command instead\n"
-     "collects the garbage in that volume's bucket now, as the voters do periodically.",
+     "collects the garbage in that volume's bucket now, as the voters do periodically.\n\n"
+     "A deleted volume keeps its data for a day. With --deleted, all nodes free the deleted volumes called\n"
+     "NAME now, or else all that have no bucket. The command lists them, and asks for confirmation.",
      GC, 0, 1, cli_verb_volume_gc},
     {"volume break-lease", "NAME NODE", "stop keeping old versions for the files that a node has open",
      "The voters keep the data of every file that a node has open, even after the file was replaced. If\n"
@@ -594,8 +601,9 @@ const struct cli_verb CLI_VERBS[] = {
      "The volume keeps its ID. Asks for confirmation unless -y is given.", VOLUME_RENAME, 2, 2,
      cli_verb_volume_rename},
     {"volume delete", "NAME", "delete a volume",
-     "The volume can be undeleted for one day. Asks for confirmation unless -y is given.", VOLUME_DELETE, 1,
-     1, cli_verb_volume_delete},
+     "The volume can be undeleted for one day, and keeps its disk space until then, or until `volume gc\n"
+     "--deleted`. Asks for confirmation unless -y is given.",
+     VOLUME_DELETE, 1, 1, cli_verb_volume_delete},
     {"volume undelete", "NAME", "restore a deleted volume", NULL, NULL, 1, 1, cli_verb_volume_undelete},
     {"volume recover", "NAME", "recover a volume from its bucket",
      "Creates the volume, with its tags and history, from the newest recovery point. File data is fetched "

@@ -40,12 +40,20 @@ static struct replica_space_waiter *take_first(struct replica_list *list)
     return waiter;
 }
 
+static void count_refusal(struct replica_space_queue *queue, const struct replica_space_waiter *waiter)
+{
+    if (!waiter->is_read)
+        queue->refused_writes++;
+}
+
 bool replica_space_queue_add(struct replica_space_queue *queue, struct replica_space_waiter *waiter)
 {
     assert(waiter->done != NULL);
     assert(!replica_list_is_linked(&waiter->link));
-    if (++waiter->attempts > ATTEMPTS_MAX)
+    if (++waiter->attempts > ATTEMPTS_MAX) {
+        count_refusal(queue, waiter);
         return false;
+    }
     /* After a second failure something goes even if the bytes seem to fit: the estimate may be low, or a quota applies. */
     waiter->must_evict = waiter->attempts > 1;
     waiter->wait = (struct replica_space_wait){0};
@@ -121,6 +129,8 @@ static void end_waiters(struct replica_space_queue *queue, const struct replica_
         link_waiter(&round, waiter);
     while ((waiter = take_first(&round)) != NULL) {
         const int code = outcome(waiter, space, now_ms);
+        if (code == REPLICA_E_NOSPACE)
+            count_refusal(queue, waiter);
         if (code == REPLICA_E_AGAIN)
             link_waiter(&queue->waiters, waiter);
         else

@@ -1,4 +1,5 @@
 /* Explains why a voter is full. History is the usual reason, and no listing of the volume shows it. */
+#include "gossip/origin.h"
 #include "gossip/space.h"
 #include "volume/quorum/voter/quorum_voter.h"
 
@@ -15,12 +16,16 @@ struct gossip_space_status quorum_space_status(const struct gossip_quorum *quoru
     for (size_t i = 0; i < quorum->table->n; i++) {
         const struct attached_volume *attached = quorum->table->items[i];
         const struct gossip_volume *volume = gossip_control_volume(quorum->control, &attached->id);
-        const uint64_t bytes = replica_volume_state(attached->volume)->totals.history_bytes;
+        const struct replica_volume_state *state = replica_volume_state(attached->volume);
+        const uint64_t bytes = state->totals.history_bytes;
         if (volume == NULL || volume->bucket.address[0] != '\0' ||
             !gossip_configuration_has_seat(&volume->configuration, &quorum->table->self))
             continue;
         status.history_bytes += bytes;
-        status.holders.retained_bytes += volume->frees_history && !volume->deleted ? 0 : bytes;
+        if (volume->deleted && !gossip_origin_is(volume))
+            status.holders.deleted_bytes += state->totals.bytes + bytes;
+        else if (!volume->deleted && !volume->frees_history)
+            status.holders.retained_bytes += bytes;
     }
     return status;
 }
@@ -49,10 +54,14 @@ void gossip_space_code_holders(struct replica_codec *c, struct gossip_space_hold
         holders->obstacle = obstacle < GOSSIP_SPACE_OBSTACLES ? (enum gossip_space_obstacle)obstacle
                                                               : GOSSIP_SPACE_NO_OBSTACLE;
     replica_codec_id(c, &holders->obstacle_node);
-    if (replica_codec_is_decoding(c))
+    if (replica_codec_is_decoding(c)) {
         holders->leased = (struct gossip_space_leased){.bytes = 0};
-    if (replica_codec_has_more(c, holders->leased.bytes > 0))
+        holders->deleted_bytes = 0;
+    }
+    if (replica_codec_has_more(c, holders->leased.bytes > 0 || holders->deleted_bytes > 0))
         code_leased(c, &holders->leased);
+    if (replica_codec_has_more(c, holders->deleted_bytes > 0))
+        replica_codec_uint(c, &holders->deleted_bytes, UINT64_MAX);
     replica_codec_end(c);
 }
 
@@ -95,6 +104,11 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
     ret_text[0] = '\0';
     gossip_member_name(member, &holders->viewer, viewer);
     gossip_member_name(member, &holders->obstacle_node, obstacle);
+    if (holders->deleted_bytes > 0)
+        append(ret_text,
+               "; deleted volumes keep up to %llu MiB on %s for a day: `remora volume gc --deleted` frees "
+               "them now",
+               mib(holders->deleted_bytes), where);
     if (history_bytes > 0)
         append(ret_text, "; history (overwritten and deleted versions) takes up to %llu MiB on %s",
                mib(history_bytes), where);
@@ -113,4 +127,5 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
                mib(holders->lost_bytes));
     if (holders->retained_bytes > 0)
         append(ret_text, "; `remora volume gc --history NAME` frees a volume's history now");
+    append(ret_text, "; `remora volume info --space` on %s shows what holds its disk", where);
 }

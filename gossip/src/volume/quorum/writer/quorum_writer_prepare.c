@@ -153,6 +153,12 @@ const char *quorum_writer_prepare_describe_outcome(const struct gossip_quorum *q
                : "the drafts are kept";
 }
 
+/* It only ranks the voters, so a sum that wraps around does no harm. */
+static uint64_t count_freeable(const struct commit_answer *answer)
+{
+    return answer->history_bytes + answer->holders.deleted_bytes;
+}
+
 static void describe_full_voters(const struct gossip_quorum *quorum, const struct commit *commit,
                                  const struct gossip_volume *volume, const char *outcome,
                                  char ret_text[REASON_MAX])
@@ -160,7 +166,7 @@ static void describe_full_voters(const struct gossip_quorum *quorum, const struc
     char advice[GOSSIP_SPACE_ADVICE_SIZE];
     const struct commit_answer *most = &commit->answers[0];
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
-        if (commit->answers[i].history_bytes > most->history_bytes ||
+        if (count_freeable(&commit->answers[i]) > count_freeable(most) ||
             (most->holders.leased.bytes == 0 && commit->answers[i].holders.leased.bytes > 0))
             most = &commit->answers[i];
     gossip_space_advise(quorum->member, most->history_bytes, &most->holders, "a voter", advice);

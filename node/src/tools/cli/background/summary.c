@@ -24,6 +24,20 @@ void background_summary_add(struct background_topic *topic, const char *format, 
     va_end(arguments);
 }
 
+static void add_unhealthy_store(struct background_topic *problems, const struct cli_value *store)
+{
+    const char *name = cli_value_label(store, "name");
+
+    if (strcmp(cli_value_text(store, "state"), "full") == 0)
+        background_summary_add(problems,
+                               "the store of %s is marked as full; on that node, `remora volume info "
+                               "--space` shows what holds its disk",
+                               name);
+    else
+        background_summary_add(problems, "the store of %s is marked as %s", name,
+                               cli_value_label(store, "state"));
+}
+
 static void find_problems(struct background_summary *summary)
 {
     struct background_topic *problems = &summary->problems;
@@ -33,6 +47,9 @@ static void find_problems(struct background_summary *summary)
         background_summary_add(problems, "this node's credential was revoked; join again with a new token");
     if (waiting[0] != '\0')
         background_summary_add(problems, "%s", waiting);
+    if (cli_value_has(summary->cluster, "write_problem"))
+        background_summary_add(problems, "writes on this node fail: %s",
+                               cli_value_label(summary->cluster, "write_problem"));
 
     CLI_EACH (node, summary->cluster, "dials_only")
         if (cli_value_bool(node, "storage"))
@@ -40,8 +57,7 @@ static void find_problems(struct background_summary *summary)
                                    "the storage node %s gets no replicas, because its ports are unreachable",
                                    cli_value_label(node, "name"));
     CLI_EACH (store, summary->cluster, "unhealthy_stores")
-        background_summary_add(problems, "the store of %s is marked as %s", cli_value_label(store, "name"),
-                               cli_value_label(store, "state"));
+        add_unhealthy_store(problems, store);
     CLI_EACH (view, summary->cluster, "unpublished")
         background_summary_add(problems, "%s cannot be committed: %s", cli_value_label(view, "path"),
                                cli_value_label(view, "reason"));
@@ -49,6 +65,12 @@ static void find_problems(struct background_summary *summary)
         if (cli_value_text(mount, "follow_problem")[0] != '\0')
             background_summary_add(problems, "%s is not following: %s", cli_value_label(mount, "path"),
                                    cli_value_label(mount, "follow_problem"));
+    CLI_EACH (mount, summary->mounts, "mounts")
+        if (cli_value_bool(mount, "deleted") && !cli_value_bool(mount, "read_only"))
+            background_summary_add(problems,
+                                   "%s cannot be committed, because its volume was deleted; unmount it, "
+                                   "unless you undelete the volume",
+                                   cli_value_label(mount, "path"));
 }
 
 /* Mounts */

@@ -163,12 +163,19 @@ static int create_if_missing(struct cli *cli, const char *name)
     if (error == 0)
         return 0;
 
-    error = remora_volume_create(cli->remora, name, 0 /* any version */, REMORA_IF_MISSING);
+    struct cli_value *volume = NULL;
+    error = cli_call_bare(cli->remora, "volume.create",
+                          FIELDS(field_text("name", name), field_bool("if_missing", true),
+                                 field_uint("timeout_ms", cli->timeout_ms)),
+                          -1, &volume);
     if (error != 0)
         return cli_call_fail(cli, error, name);
 
     /* With a misspelt name, this line is the only sign that the job has not resumed. */
     cli_say(cli, "volume %s is created", name);
+    if (cli_value_has(volume, "warning"))
+        cli_warn("%s", cli_value_label(volume, "warning"));
+    cli_value_destroy(&volume);
     return 0;
 }
 

@@ -5,6 +5,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/param.h>
 
 static const struct {
     const char *key, *title;
@@ -21,16 +22,21 @@ static const struct {
     {"unreferenced", "unreferenced"},
     {"overhead", "overhead"},
 };
+#define REASONS_N (sizeof REASONS / sizeof REASONS[0])
+
+/* Widths of the first column. */
+#define REASON_WIDTH 16
+#define VOLUME_WIDTH 24
 
 static bool has_text(const struct cli_value *holder, const char *key)
 {
     return cli_value_text(holder, key)[0] != '\0';
 }
 
-static void print_holder(const struct cli_value *holder)
+static void print_holder(const struct cli_value *holder, int width)
 {
     const char *reason = cli_value_text(holder, "reason");
-    printf("%-16s %10s  ", "", CLI_SIZE(cli_value_number(holder, "bytes")));
+    printf("%-*s %10s  ", width, "", CLI_SIZE(cli_value_number(holder, "bytes")));
     if (has_text(holder, "tag"))
         printf("tag %s", cli_value_label(holder, "tag"));
     else if (strcmp(reason, "tags") == 0)
@@ -55,24 +61,95 @@ static void print_holder(const struct cli_value *holder)
     putchar('\n');
 }
 
-static void print_space(const struct cli *cli, const struct cli_value *space)
+static uint64_t bytes_of(const struct cli_value *space, const char *reason)
 {
-    (void)cli;
-    for (size_t i = 0; i < sizeof REASONS / sizeof REASONS[0]; i++) {
-        printf("%-16s %10s\n", REASONS[i].title,
-               CLI_SIZE(cli_value_number(cli_value_get(space, "reasons"), REASONS[i].key)));
-        CLI_EACH (holder, space, "holders")
-            if (strcmp(cli_value_text(holder, "reason"), REASONS[i].key) == 0)
-                print_holder(holder);
-    }
-    printf("%-16s %10s  on node %s\n", "total", CLI_SIZE(cli_value_number(space, "total")),
+    return cli_value_number(cli_value_get(space, "reasons"), reason);
+}
+
+static void print_holders(const struct cli_value *space, const char *reason, int width)
+{
+    CLI_EACH (holder, space, "holders")
+        if (strcmp(cli_value_text(holder, "reason"), reason) == 0)
+            print_holder(holder, width);
+}
+
+static void print_total(const struct cli_value *space, int width)
+{
+    printf("%-*s %10s  on node %s\n", width, "total", CLI_SIZE(cli_value_number(space, "total")),
            cli_value_label(space, "node"));
     CLI_EACH (warning, space, "warnings")
         printf("warning: %s\n", cli_value_text(warning, NULL));
 }
 
+static void print_space(const struct cli *cli, const struct cli_value *space)
+{
+    (void)cli;
+    for (size_t i = 0; i < REASONS_N; i++) {
+        printf("%-*s %10s\n", REASON_WIDTH, REASONS[i].title, CLI_SIZE(bytes_of(space, REASONS[i].key)));
+        print_holders(space, REASONS[i].key, REASON_WIDTH);
+    }
+    print_total(space, REASON_WIDTH);
+}
+
+/* All volumes */
+
+/* Each row names the command that frees it, unless that is a matter of the volume's own files. */
+static void print_reasons(const struct cli_value *volume)
+{
+    const char *name = cli_value_label(volume, "name");
+
+    for (size_t i = 0; i < REASONS_N; i++) {
+        const char *reason = REASONS[i].key;
+        if (bytes_of(volume, reason) == 0)
+            continue;
+
+        printf("  %-*s %10s", VOLUME_WIDTH - 2, REASONS[i].title, CLI_SIZE(bytes_of(volume, reason)));
+        if (strcmp(reason, "history") == 0)
+            printf("  `remora volume gc --history %s` frees it", name);
+        else if (strcmp(reason, "tags") == 0)
+            printf("  `remora tag %s --delete TAG` turns a tag into history", name);
+        putchar('\n');
+        print_holders(volume, reason, VOLUME_WIDTH);
+    }
+}
+
+static void print_volume(const struct cli_value *volume)
+{
+    const char *name = cli_value_label(volume, "name");
+    const bool is_gone = !cli_value_has(volume, "name");
+
+    printf("%-*s %10s", VOLUME_WIDTH, is_gone ? "a former volume" : name,
+           CLI_SIZE(cli_value_number(volume, "total")));
+    if (is_gone) {
+        printf("  the node evicts it, or deletes it once no view shows it; `remora discard` lists views\n");
+    } else if (cli_value_bool(volume, "deleted")) {
+        printf("  deleted; `remora volume gc --deleted %s` frees it\n", name);
+    } else {
+        putchar('\n');
+        print_reasons(volume);
+    }
+}
+
+static void print_node(const struct cli *cli, const struct cli_value *space)
+{
+    uint64_t rest = cli_value_number(space, "total");
+    (void)cli;
+
+    CLI_EACH (volume, space, "volumes") {
+        print_volume(volume);
+        rest -= MIN(rest, cli_value_number(volume, "total"));
+    }
+
+    if (rest > 0)
+        printf("%-*s %10s  %sdata that is being committed, or that nothing references\n", VOLUME_WIDTH,
+               "the rest", CLI_SIZE(rest), cli_value_bool(space, "more") ? "smaller volumes, and " : "");
+    print_total(space, VOLUME_WIDTH);
+}
+
 int cli_space_run(struct cli *cli)
 {
     cli_progress_begin(&cli->progress, "scan", 0, cli->terminal && !cli->quiet);
+    if (cli->args.words_n == 0)
+        return cli_call_print(cli, "node.space", NULL, print_node);
     return cli_call_print(cli, "volume.space", FIELDS(field_text("name", cli->args.words[0])), print_space);
 }

@@ -4,6 +4,7 @@
 #include "tools/cli/output/format.h"
 #include "tools/cli/volume/bucket.h"
 #include "tools/cli/volume/collect.h"
+#include "tools/cli/volume/free_deleted.h"
 #include "tools/cli/volume/free_history.h"
 #include "tools/cli/volume/origin.h"
 #include "tools/cli/volume/settings.h"
@@ -47,9 +48,11 @@ int cli_verb_volume_create(struct cli *cli)
         code = cli_resolve_list(cli, name, !cli_flag(cli, "if-missing"));
     if (code == 0)
         cli_print_answer(cli, volume);
-    cli_value_destroy(&volume);
     if (code == 0)
         cli_say(cli, cli_flag(cli, "if-missing") ? "volume %s exists" : "volume %s is created", name);
+    if (code == 0 && cli_value_has(volume, "warning"))
+        cli_say(cli, "%s", cli_value_label(volume, "warning"));
+    cli_value_destroy(&volume);
     return code;
 }
 
@@ -174,6 +177,8 @@ int cli_verb_volume_info(struct cli *cli)
 {
     if (cli_flag(cli, "space"))
         return cli_space_run(cli);
+    if (cli->args.words_n == 0)
+        return cli_fail(CLI_REFUSED, "`remora volume info` needs NAME, or --space");
     return cli_call_print(cli, "volume.info", FIELDS(field_text("name", cli->args.words[0])), print_info);
 }
 
@@ -212,6 +217,9 @@ int cli_verb_volume_delete(struct cli *cli)
         return cli_call_fail(cli, error, NULL);
     cli_print_answer(cli, volume);
     cli_say(cli, "volume %s is deleted; for a day, `remora volume undelete %s` restores it", name, name);
+    if (cli_free_deleted_holds_space(volume))
+        cli_say(cli, "it keeps its disk space for that day, unless you run `remora volume gc --deleted %s`",
+                name);
     cli_bucket_tell_deleted(cli, name, volume);
     cli_value_destroy(&volume);
     return 0;
@@ -241,6 +249,8 @@ static void print_garbage(const struct cli *cli, const struct cli_value *garbage
 
 int cli_verb_volume_gc(struct cli *cli)
 {
+    if (cli_flag(cli, "deleted"))
+        return cli_free_deleted(cli, cli->args.words_n > 0 ? cli->args.words[0] : NULL);
     if (cli->args.words_n > 0)
         return cli_collect_bucket(cli, cli->args.words[0]);
     if (cli_text(cli, "history") != NULL)

@@ -524,7 +524,13 @@ static void a_claim_frees_no_counted_bytes(void **state)
     test_bucket_end(&test);
 }
 
-static void replace_a_voter_with_a_backlog(struct world_options options)
+static int lose_bucket_questions(void *asker, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)to, (void)type;
+    return from == *(const size_t *)asker && module == GOSSIP_MODULE_BUCKET;
+}
+
+static void replace_a_voter_with_a_backlog(struct world_options options, bool has_handover)
 {
     struct test_bucket test;
     struct replica_content_id content;
@@ -532,11 +538,14 @@ static void replace_a_voter_with_a_backlog(struct world_options options)
     begin_with_spare(&test, options, voters, &spare);
     content = publish_and_lie(&test);
     assert_int_equal(world_view_reload(test.three.world, spare, &test.three.views[spare]), 0);
+    if (!has_handover)
+        world_network_set_filter(test.three.world, lose_bucket_questions, &spare);
     voters[2] = spare;
     test_change_ask(&test.three, voters[0], voters, VOTERS);
     test_change_await(&test.three, spare, 2 /* epoch */, GOSSIP_PHASE_FINAL);
     assert_true(test_bucket_node_has(&test, spare, &content));
     assert_true(is_in_backlog(&test, spare, &content));
+    world_network_set_filter(test.three.world, NULL, NULL);
     world_bucket_set_filter(test.three.world, NULL, NULL);
     test_bucket_end(&test);
 }
@@ -546,7 +555,10 @@ static void a_new_voter_fetches_the_backlog(void **state)
     struct world_options options = options_of(11 /* seed */);
     (void)state;
 
-    replace_a_voter_with_a_backlog(options);
+    replace_a_voter_with_a_backlog(options, true);
+
+    /* If no voter lists its backlog, the new one must distrust the claim by itself. */
+    replace_a_voter_with_a_backlog(options, false);
 }
 
 static struct bucket_backlog_status backlog_of(struct test_bucket *test, size_t node)

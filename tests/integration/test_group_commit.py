@@ -226,7 +226,7 @@ class Command(GroupTest):
                 (["--group", "g", "--size", "1"], {"RANK": "-1"}, 2, "RANK: -1"),
                 (["--group", "g", "--size", "4294967297", "--rank", "0"], {}, 2, "--size"),
                 (["--group", "g", "--size", "2", "--rank", "2"], {}, 2, "ranks 0 to 1"),
-                (["--group", "g", "--size", "2", "--rank", "0", "--timeout", "0.2"], {}, 3, "of 2")):
+                (["--group", "g", "--size", "2", "--rank", "0", "--timeout", "3"], {}, 3, "of 2")):
             with self.subTest(arguments):
                 self.assertIn(text, self.finish(self.start(self.nodes[0], self.volume, *arguments, **environment), code)[1])
         self.assertEqual(self.commits(), [])
@@ -279,7 +279,7 @@ class Mounts(GroupTest):
     def test_a_run_publishes_what_a_failed_group_left_only_after_an_explicit_commit(self):
         node, top = self.nodes[1], os.path.join(self.nodes[1].directory, self.volume)
         commit = f"{remora.REMORA} commit {top}"
-        fail = f"echo 0 >{top}/shard; {commit} --group g --size 2 --rank 0 --timeout 0.1"
+        fail = f"echo 0 >{top}/shard; {commit} --group g --size 2 --rank 0 --timeout 3"
         result = node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "sh", "-c", f"{fail}; exit 0", check=1)
         self.assertIn(b"may be an incomplete checkpoint", result.stderr)
         node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "true", check=1)

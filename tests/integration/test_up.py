@@ -128,7 +128,7 @@ class Up(MachineTest):
         self.assertEqual(self.json("remora up")["data"], STORE)
 
     def test_a_join_without_an_answer_leaves_no_node(self) -> None:
-        self.sh("remora keygen key; remora up --key key --join 127.0.0.1:9000 --timeout 0.5", check=3)
+        self.sh("remora keygen key; remora up --key key --join 127.0.0.1:9000 --timeout 5", check=3)
         self.assertEqual(self.json("remora down"), {"stopped": False})
 
     def test_a_damaged_options_file_is_named(self) -> None:
@@ -148,8 +148,8 @@ class Up(MachineTest):
         self.sh(f"kill -STOP {pid}")
         self.machine.wait_for(f"grep stopped /proc/{pid}/status")
 
-        self.assertIn("--force", self.sh("remora down --timeout 0.1", check=3))
-        self.sh("remora down --force --timeout 0.1")
+        self.assertIn("--force", self.sh("remora down --timeout 2", check=3))
+        self.sh("remora down --force --timeout 5")
         self.assertEqual(self.json("remora up")["action"], "started")
 
 

@@ -141,7 +141,7 @@ class OneMachine(Fleet):
         token = self.first.json("remora up; remora invite")["token"]
         late = self.add("late")
         self.first.sh("remora down")
-        late.sh(f"remora up --join {token} --timeout 0.5", check=3)
+        late.sh(f"remora up --join {token} --timeout 5", check=3)
 
         self.first.sh("remora up; remora volume create v")
         late.sh(advice(late.sh("remora up", check=2), "try again") + f" {PATIENT}; remora ls v")

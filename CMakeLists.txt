@@ -47,6 +47,11 @@ if(REMORA_COVERAGE)
   set(COVERAGE_OPTIONS -fprofile-instr-generate=/dev/null -fcoverage-mapping)
   add_link_options(-fprofile-instr-generate)
 endif()
+# Under ASan, clang needs over three times as long for -O1 as for -O0. Code that the tests of continuous integration run only
+# briefly is therefore not optimized. The long run, which has the coverage and the guided fuzzers, needs the speed.
+if(REMORA_SANITIZE MATCHES "address" AND NOT REMORA_COVERAGE AND NOT REMORA_FUZZ_COMPARISONS)
+  set(BRIEF_OPTIONS -O0)
+endif()
 if(CMAKE_BUILD_TYPE MATCHES "Rel") # as Debian hardens what listens to others
   add_compile_options(-U_FORTIFY_SOURCE -D_FORTIFY_SOURCE=2)
   add_link_options(LINKER:-z,relro,-z,now)

@@ -5,3 +5,7 @@ target_link_libraries(gossip PUBLIC replica)
 if(REMORA_COVERAGE)
   target_compile_options(gossip PRIVATE ${COVERAGE_OPTIONS})
 endif()
+if(BRIEF_OPTIONS) # The unit tests spend their time in the other folders.
+  file(GLOB_RECURSE BRIEF_SOURCES src/bucket/*.c src/retention/*.c src/volume/*.c)
+  set_source_files_properties(${BRIEF_SOURCES} PROPERTIES COMPILE_OPTIONS ${BRIEF_OPTIONS})
+endif()

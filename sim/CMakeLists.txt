@@ -3,6 +3,7 @@ file(GLOB_RECURSE SIM_SOURCES CONFIGURE_DEPENDS src/*.c)
 list(REMOVE_ITEM SIM_SOURCES ${CMAKE_CURRENT_SOURCE_DIR}/src/program/main.c)
 add_library(sim STATIC ${SIM_SOURCES})
 target_include_directories(sim PUBLIC include PRIVATE src ../gossip/src) # the oracles look inside
+target_compile_options(sim PRIVATE ${BRIEF_OPTIONS})
 target_link_libraries(sim PUBLIC gossip replica_files m)
 
 add_executable(remora-sim src/program/main.c)

@@ -18,6 +18,7 @@ set(KNOWN_LABELS
     profiles       # profiles: it depends on the rules of an S3 service.
     clouds         # clouds: it depends on the rules of a volume's bucket, and works on Google Cloud and Azure.
     arm64          # arm64: it depends on the CPU's instructions or alignment.
+    judge          # It has a part of its own in the gate, which installs the program that judges.
     timed          # timed: at full size, it compares times with a limit, and needs an idle machine.
     # How CTest schedules it
     long           # It starts early, so that no CPU is idle at the end.

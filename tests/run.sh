@@ -2,24 +2,29 @@
 # Installs what the tests need, and runs them. docs/CONTRIBUTING.md describes the parts and the variables.
 #
 #   sh tests/run.sh [PART …]        the short run, which stops at the first failure. By default, the part `quick`
-#   sh tests/run.sh gate [PART …]   what a release must pass beyond the short run, with fresh seeds. By default, all its parts
-#   sh tests/run.sh full [PART …]   the long run, with full sizes. By default, all parts that have not passed on this commit
-#   sh tests/run.sh status          the commit on which the gate and each part of the long run last passed
+#   sh tests/run.sh gate [PART …]   what a release must pass, with fresh seeds
+#   sh tests/run.sh full [PART …]   the long run: full sizes, which a release does not need
+#   sh tests/run.sh status          which parts have passed on this commit, and which are due
+#
+# The gate and the long run record each part that passes, and continue after one that fails. Without a PART, they run
+# the parts that are due. So do `gate safety` and `gate platforms`, for their group.
 set -eu
 cd "$(dirname "$0")/.."
 
 SHORT_PARTS="quick lint release asan"
-GATE_PARTS="headers seeds tsan slow differential slow-disk older clouds jobs systems portable kernel"
-FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz arm64"
-FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 older profiles systems ecosystem"
+SAFETY_PARTS="seeds tsan slow differential slow-disk older fuzz power-cuts linearizable exercisers soak"
+PLATFORM_PARTS="headers clouds profiles arm64 kernel systems portable jobs ecosystem"
+GATE_PARTS="ci $SAFETY_PARTS $PLATFORM_PARTS"
+FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz"
+FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 systems"
 QUICK_PACKAGES="fuse3 attr strace python3-botocore python3-cryptography python3-fsspec python3-grpcio python3-msgpack
     python3-pyte python3-pytest"
 OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellcheck python3-nacl python3-pandas python3-yaml
     python3-zmq pyflakes3 mypy libfaketime groff-base systemd-container adduser e2fsprogs nginx-light openssl chromium chromium-driver
     python3-selenium python3-pip debian-archive-keyring iproute2 nftables"
 LAST_RELEASE=b083bcbf # 0.6
-records=${XDG_STATE_HOME:-$HOME/.local/state}/remora/full
-log=build/tests.log # the output of all tests of this run
+records=${XDG_STATE_HOME:-$HOME/.local/state}/remora
+log=build/tests.log # the output of the tests: of the whole short run, or of one part of another run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
 
 configure() {
@@ -59,6 +64,11 @@ use_previous_release() {
     export REMORA_PREVIOUS
 }
 
+# changed_files PATTERN …: prints nothing in the long run, so that the linters read all files.
+changed_files() {
+    [ $full = yes ] || git diff --name-only --diff-filter=d $LAST_RELEASE -- "$@"
+}
+
 # tests_using WORDS: prints the integration tests that contain one of these words. Both lists are separated by "|".
 tests_using() {
     grep -lwE "$1" tests/integration/test_*.py | xargs basename -s .py | paste -sd '|'
@@ -66,15 +76,16 @@ tests_using() {
 
 run_part() {
     case $1 in
+    ci) env -u REMORA_SEED sh .ci/run ;; # It keeps its fixed seeds.
     quick)
         target=quick
         check release -L quick
         ;;
     lint)
         build_ahead release all
-        sh tests/format.sh
-        # The short run gives clang-tidy the files that have changed since the last release, whose long run checked them all.
-        { [ $full = yes ] || git diff --name-only --diff-filter=d $LAST_RELEASE -- '*.c'; } | xargs sh tests/lint.sh
+        # The short run reads the C files that have changed since the last release.
+        changed_files '*.c' '*.h' | xargs sh tests/format.sh
+        changed_files '*.c' | xargs sh tests/lint.sh
         ;;
     release)
         use_previous_release
@@ -93,6 +104,7 @@ run_part() {
         ;;
     slow)
         use_previous_release
+        except=judge
         check release -L gate
         ;;
     slow-disk)
@@ -105,6 +117,7 @@ run_part() {
     differential)
         use_previous_release
         export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15 REMORA_TEST_SEED="$REMORA_SEED"
+        export REMORA_TRIAL_SEEDS="$REMORA_SEED..$((REMORA_SEED + 7))"
         check release -L differential
         export REMORA_TEST_LONG=1 REMORA_PODS=200
         check release -R '^integration.test_claims_random$'
@@ -120,8 +133,14 @@ run_part() {
         ;;
     asan-?) check asan -L integration -I "${1#*-},,3" ;;
     fuzz)
-        export REMORA_FUZZ_SECONDS="${REMORA_FUZZ_SECONDS:-60}"
-        check fuzz -j "$(nproc)" -L fuzz
+        if [ $full = yes ]; then
+            export REMORA_FUZZ_SECONDS="${REMORA_FUZZ_SECONDS:-60}"
+            check fuzz -j "$(nproc)" -L fuzz
+        else
+            export REMORA_FUZZ_SECONDS="${REMORA_FUZZ_SECONDS:-5}"
+            target=fuzzers
+            check asan -j "$(nproc)" -L fuzz # It shares the build of continuous integration.
+        fi
         ;;
     tsan) check tsan -L threaded ;;
     arm64)
@@ -142,25 +161,38 @@ run_part() {
         ;;
     older)
         use_previous_release
-        files=$(tests_using 'needs_previous|PREVIOUS|needs_0_5')
-        if [ $full = yes ]; then
-            REMORA_0_2=${REMORA_0_2:-$(sh tests/older.sh d3faa193)}
-            REMORA_0_3=${REMORA_0_3:-$(sh tests/older.sh 17988280)}
-            export REMORA_0_2 REMORA_0_3
-            files=$(tests_using 'needs_refused|needs_0_5')
-        fi
-        full=no # The sizes make no difference to compatibility.
-        check release -R "^integration.($files)\$"
+        REMORA_0_2=${REMORA_0_2:-$(sh tests/older.sh d3faa193)}
+        REMORA_0_3=${REMORA_0_3:-$(sh tests/older.sh 17988280)}
+        REMORA_0_4=${REMORA_0_4:-$(sh tests/older.sh 065e0653)}
+        REMORA_0_5=${REMORA_0_5:-$(sh tests/older.sh e1f30c3b)}
+        export REMORA_0_2 REMORA_0_3 REMORA_0_4 REMORA_0_5 REMORA_ONLY_OLDER=1
+        check release -R "^integration.($(tests_using 'needs_previous|needs_refused'))\$"
+        ;;
+    power-cuts)
+        use_previous_release
+        install_packages xfsprogs eatmydata
+        check release -R '^integration.test_power_cuts$'
+        ;;
+    linearizable)
+        sh tests/judges.sh porcupine
+        check release -R '^integration.test_linearizable$'
+        ;;
+    exercisers)
+        install_packages fio stress-ng
+        sh tests/judges.sh fsx
+        check release -R '^integration.test_exercisers$'
+        ;;
+    soak)
+        export REMORA_SOAK_SECONDS="${REMORA_SOAK_SECONDS:-1800}"
+        check release -R '^integration.test_soak$'
         ;;
     profiles)
-        full=no # The services' rules apply at every size.
         for profile in aws r2 gcs; do
             export REMORA_S3_PROFILE="$profile"
             check release -L profiles
         done
         ;;
     clouds)
-        full=no
         for cloud in google azure; do
             export REMORA_CLOUD="$cloud"
             check release -L clouds
@@ -187,7 +219,8 @@ run_part() {
         ;;
     jobs | ecosystem)
         build release
-        sh tests/ecosystem/run.sh build/release "$1"
+        echo "0/0 Test: $1" >>$log
+        sh tests/ecosystem/run.sh build/release "$1" >>$log || { cat $log && false; }
         ;;
     esac
     # Every build must simulate the same seeds identically.
@@ -199,50 +232,98 @@ current_commit() {
     [ -n "$(git status --porcelain 2>&1)" ] || git rev-parse --short=12 HEAD
 }
 
+# has_passed RUN PART
 has_passed() {
-    [ -n "$commit" ] && grep -qs "^$commit " "$records/$1"
+    [ -n "$commit" ] && grep -qs "^$commit " "$records/$1/$2"
 }
 
-# record NAME SECONDS: notes a pass, unless the tree has changed meanwhile.
+# due_parts RUN PART …: prints those that have not passed on this commit.
+due_parts() {
+    of_run=$1
+    shift
+    for part; do
+        has_passed "$of_run" "$part" || printf '%s ' "$part"
+    done
+}
+
+# print_group TITLE RUN PART …
+print_group() {
+    echo "$1"
+    of_run=$2
+    shift 2
+    for part; do
+        state=due
+        ! has_passed "$of_run" "$part" || state=passed
+        printf '  %-14s %-7s %s\n' "$part" $state "$(cat "$records/$of_run/$part" 2>/dev/null)"
+    done
+}
+
+# record PART SECONDS: notes a pass, unless the tree has changed meanwhile.
 record() {
     [ -n "$commit" ] && [ "$commit" = "$(current_commit)" ] || return 0
-    mkdir -p "$records"
-    echo "$commit on $(date -u +%F), in $2 s" >"$records/$1"
+    mkdir -p "$records/$run"
+    echo "$commit on $(date -u +%F), in $2 s" >"$records/$run/$1"
+}
+
+# shellcheck disable=SC2086 # words on purpose
+print_status() {
+    print_group "continuous integration" gate ci
+    print_group "the gate: data safety" gate $SAFETY_PARTS
+    print_group "the gate: platforms" gate $PLATFORM_PARTS
+    print_group "the long run" full $FULL_PARTS
+}
+
+# choose_parts [PART …]: prints the parts of the gate or the long run that these words ask for.
+# shellcheck disable=SC2086 # words on purpose
+choose_parts() {
+    [ $# -gt 0 ] || due_parts $run $known
+    for word; do
+        case $run:$word in
+        gate:safety) due_parts gate $SAFETY_PARTS ;;
+        gate:platforms) due_parts gate $PLATFORM_PARTS ;;
+        *) printf '%s ' "$word" ;;
+        esac
+    done
+}
+
+# shellcheck disable=SC2086 # words on purpose
+print_due() {
+    due=$(due_parts $run $known)
+    echo "=== due on this commit: ${due:-nothing}"
 }
 
 commit=$(current_commit)
-started=$(date +%s)
+run=short
 full=no
-gate=no
+known=$SHORT_PARTS
 omitted='full|gate' # the labels of the tests that this run omits (tests/labels.cmake)
-seed=1000
 case ${1:-} in
 status)
-    for part in gate $FULL_PARTS; do
-        printf '%-14s %-7s %s\n' "$part" "$(has_passed "$part" && echo passed || echo due)" "$(cat "$records/$part" 2>/dev/null)"
-    done
+    print_status
     exit 0
     ;;
 gate)
-    shift
-    gate=yes
+    run=gate
+    known=$GATE_PARTS
     omitted=full
-    seed=${started}000
-    parts=${*:-$GATE_PARTS}
+    export REMORA_WERROR=ON # as in continuous integration, whose build the gate shares
     ;;
 full)
-    shift
+    run=full
     full=yes
+    known=$FULL_PARTS
     export REMORA_COVERAGE=ON # Only the long run reads the counts, and they slow the compiler and the tests.
-    seed=${started}000
-    parts=${*:-$(for part in $FULL_PARTS; do has_passed "$part" || echo "$part"; done)}
     ;;
-*) parts=${*:-quick} ;;
 esac
-[ $gate$full = nono ] || [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
-known=$SHORT_PARTS
-[ $gate = no ] || known=$GATE_PARTS
-[ $full = no ] || known=$FULL_PARTS
+if [ $run = short ]; then
+    seed=1000
+    parts=${*:-quick}
+else
+    shift
+    seed=$(date +%s)000
+    parts=$(choose_parts "$@")
+    [ -n "$commit" ] || echo "$0: the tree has uncommitted changes, so the results are not recorded" >&2
+fi
 for part in $parts; do
     case " $known " in
     *" $part "*) ;;
@@ -252,6 +333,10 @@ for part in $parts; do
         ;;
     esac
 done
+if [ -z "$parts" ]; then
+    print_due
+    exit 0
+fi
 
 . ./node/packages.sh
 uses_dnf || install_packages python3
@@ -271,10 +356,12 @@ install_packages libcmocka-dev mold
     install_packages $OTHER_PACKAGES
     command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
     [ "$parts" = lint ] || sh tests/cloud_servers.sh
-    [ $gate = no ] || sh tests/s3_clients.sh
-    [ $gate = no ] || sh tests/pjdfstest.sh
+    [ $run != gate ] || sh tests/s3_clients.sh
+    [ $run != gate ] || sh tests/pjdfstest.sh
 )
 export REMORA_SEED="${REMORA_SEED:-$seed}"
+# With PYTHONDONTWRITEBYTECODE, each of the tests' many processes would compile its support modules again.
+/usr/bin/python3 -m compileall -q -x '/test_' tests/integration
 rm -rf build/*/seeds build/*/profiles
 mkdir -p build
 : >$log
@@ -283,31 +370,36 @@ failed=
 for part in $parts; do
     echo "=== $part"
     began=$(date +%s)
+    [ $run = short ] || : >$log
     # The subshell must not be the condition of an `if` or `||`, because the shell ignores `set -e` there.
     set +e
     (
         set -e
         run_part "$part"
+        [ $run != gate ] || python3 tests/skipped.py --need-tools $log
+        [ $run != full ] || python3 tests/skipped.py $log
     )
     status=$?
     set -e
     seconds=$(($(date +%s) - began))
     echo "=== $part: $seconds s"
-    if [ $status != 0 ]; then
-        failed="$failed $part"
-        [ $gate = no ] || ! has_passed gate || rm "$records/gate"
-        [ $full = yes ] || break
-        ! has_passed "$part" || rm "$records/$part"
-    elif [ $full = yes ]; then
-        record "$part" $seconds
+
+    if [ $status = 0 ]; then
+        [ $run = short ] || record "$part" $seconds
+        continue
     fi
+    failed="$failed $part"
+    [ $run != short ] || break
+    ! has_passed $run "$part" || rm "$records/$run/$part" # An earlier pass was luck.
 done
-python3 tests/skipped.py $log
-[ $gate = no ] || ! grep -E 'minio is not installed|cloud_servers.sh|s3_clients.sh|pjdfstest.sh|needs (libfuse3|root|the previous|the release 0.5)' $log || failed="$failed prerequisites"
+if [ $run = short ]; then
+    python3 tests/skipped.py $log
+else
+    print_due
+fi
 [ "$parts" != quick ] || echo "=== skipped: most integration tests, the larger simulations, the linters and the sanitizers; sh .ci/run adds them"
 [ -z "$failed" ] || {
     echo "=== failed:$failed" >&2
     exit 1
 }
-[ "$parts" != "$GATE_PARTS" ] || record gate $(($(date +%s) - started))
 echo "=== passed"

@@ -1,7 +1,9 @@
 #!/usr/bin/env python3
 """Prints which tests a run skipped, and why.
 
-usage: skipped.py LOG   LOG is CTest's LastTest.log, or several of them concatenated
+usage: skipped.py [--need-tools] LOG
+  LOG           CTest's LastTest.log, or several of them concatenated
+  --need-tools  fails if a test was skipped for the lack of a tool or a permission
 """
 
 import collections
@@ -15,6 +17,14 @@ REASONS = [re.compile(r"(?:^|\.\.\. )skipped ['\"](.*)['\"]$"),  # unittest -v
            re.compile(r"^SKIPPED \[\d+\] \S+ (.*)"),  # pytest -rs
            re.compile(r"^skipped: (.*)")]  # tests/skip.h, and scripts that skip all of their tests
 LONG_RUN = "sh tests/run.sh full"
+# A reason that says that something is lacking fails the gate, unless it is one of the excuses. So a new one fails too.
+LACK = re.compile(r"\bneeds?\b|not installed|^there is no|^may not|^only root|could not import|^no (network|FUSE)")
+EXCUSES = re.compile("|".join([
+    r"sh tests/run\.sh (gate|full)",  # Another part runs the test.
+    r"^(weed|seaweedfs|garage|s5cmd) is not installed",  # The long run has these servers.
+    r"could not import|and transformers$",  # The part `ecosystem` has the Python package's optional libraries.
+    r"Linux \d|dm-crypt|^needs a (file system|CPU)|I/O accounting|/proc/PID/syscall",  # No package provides these.
+]), re.IGNORECASE)
 
 
 def collect(lines: Iterable[str]) -> dict[str, set[str]]:
@@ -30,10 +40,15 @@ def collect(lines: Iterable[str]) -> dict[str, set[str]]:
 
 
 def main() -> None:
-    with open(sys.argv[1], encoding="utf-8", errors="replace") as log:
-        for reason, programs in sorted(collect(log).items()):
-            print(f"=== skipped: {reason}")
-            print(textwrap.fill(", ".join(sorted(programs)), 120, initial_indent="    in ", subsequent_indent="       "))
+    with open(sys.argv[-1], encoding="utf-8", errors="replace") as log:
+        skipped = collect(log)
+    for reason, programs in sorted(skipped.items()):
+        print(f"=== skipped: {reason}")
+        print(textwrap.fill(", ".join(sorted(programs)), 120, initial_indent="    in ", subsequent_indent="       "))
+
+    lacks = [reason for reason in sorted(skipped) if LACK.search(reason) and not EXCUSES.search(reason)]
+    if lacks and "--need-tools" in sys.argv:
+        sys.exit("\n".join(f"=== this machine lacks something that the part needs: {reason}" for reason in lacks))
 
 
 if __name__ == "__main__":

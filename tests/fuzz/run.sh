@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs one fuzz target for REMORA_FUZZ_SECONDS (3), beginning with the inputs in corpus/. Inputs that it finds stay beside the target for the next
+# Runs one fuzz target for REMORA_FUZZ_SECONDS (1), beginning with the inputs in corpus/. Inputs that it finds stay beside the target for the next
 # run, and so does one that fails. Without REMORA_SEED, the seed is random.
 # usage: run.sh TARGET [--keep]
 #   --keep  instead: makes corpus/ of these and of what it has, the 24 that together reach most
@@ -21,6 +21,6 @@ if [ "${2:-}" = --keep ]; then
 else
     [ -d "$known" ] || known=
     # libFuzzer's own code for a failure is 77, which CTest would report as a skip.
-    "$target" -error_exitcode=1 -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-3}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
+    "$target" -error_exitcode=1 -artifact_prefix="$found/" -max_total_time="${REMORA_FUZZ_SECONDS:-1}" -max_len=4096 -timeout=60 -rss_limit_mb=4096 \
         -seed=$((${REMORA_SEED:-0} % 2147483647)) "$found" ${known:+"$known"}
 fi

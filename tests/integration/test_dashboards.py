@@ -94,7 +94,7 @@ class Dashboards(unittest.TestCase):
         for verb in verbs:
             self.assertIn("usage: remora " + verb, remora.run("help", *verb.split()).stdout.decode(), verb)
 
-    @unittest.skipUnless(shutil.which("promtool"), "there is no promtool; `sh tests/run.sh full ecosystem` has one")
+    @unittest.skipUnless(shutil.which("promtool"), "there is no promtool; `sh tests/run.sh gate ecosystem` has one")
     def test_prometheus_takes_the_rules(self):
         for arguments in (["check", "rules", "--lint=all", "remora.yml"], ["test", "rules", "test.yml"]):
             result = subprocess.run(["promtool", *arguments], cwd=ALERTS, capture_output=True, text=True)

@@ -24,15 +24,16 @@ class Oracle:
         attempts = []
         for instant in range(self.instant, self.history.now + 1):
             for base in self._find_bases(instant):
-                differences = self._compare(tree, instant, base) or self._find_early_removals(tree, instant)
-                if not differences:
+                differences = self._compare(tree, instant, base)
+                faults = differences or self._find_early_removals(tree, instant)
+                if not faults:
                     self.published, self.instant, self.base = tree, instant, base
                     return
-                attempts.append((not self._has_logs_of(tree, instant), len(differences), -instant, differences))
+                attempts.append((not self._has_logs_of(tree, instant), len(differences), -instant, faults))
 
         self._refuse_torn(tree)
-        *_, negated, differences = min(attempts)
-        raise Fault("a commit shows a state that never existed", f"nearest to step {-negated}, but " + "; ".join(differences))
+        *_, negated, faults = min(attempts)
+        raise Fault("a commit shows a state that never existed", f"nearest to step {-negated}, but " + "; ".join(faults))
 
     def find_unpublished(self, is_patient):
         """Returns how the last commit differs from the present. A patient caller also waits for files that may lag."""

@@ -9,6 +9,8 @@
     oracle      compares a ledger with what another node reads
     training    draws what jobs do, and how they end
     operations  draws what happens to machines
+    team        draws how users and containers share a machine's mount from fstab
+    storage     draws how a volume reaches its quota, and how storage nodes become full
     advice      runs the commands that Remora prints
 
 The trial's user knows only the commands of the README, and those that Remora advises. The oracle may use the API."""

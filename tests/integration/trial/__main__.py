@@ -13,6 +13,8 @@ from .ledger import Ledger
 from .machine import ADA, ROOT
 from .operations import Operation
 from .oracle import Oracle
+from .storage import Storage
+from .team import Team
 from .training import Training
 
 ROUNDS = 2
@@ -23,6 +25,12 @@ def play(fleet: Fleet, seed: int) -> None:
     """Each episode has a volume and a generator of its own, so a change to one leaves the others' draws alone."""
     ledgers = []
     fleet.found()
+
+    # Full storage nodes free history, which the oracle reads, so no other volume exists yet.
+    for episode in Storage, Team:
+        fleet.wait_until_healthy()
+        ledgers.append(Ledger(episode.__name__.lower()))
+        episode(fleet, random.Random(f"{seed} {ledgers[-1].volume}"), ledgers[-1]).run()
 
     for number in range(1, ROUNDS + 1):
         fleet.wait_until_healthy()

@@ -1,7 +1,7 @@
 """A machine of the trial.
 
 It has its own processes, network, host name and machine id. Its disk has all that Remora may write to: /etc,
-/var/lib and the homes. So no default leads to the real machine, and no process outlives it. The directory that all
+/usr/sbin, /var/lib and the homes. So no default leads to the real machine, and no process outlives it. The directory that all
 machines share is the trial's own channel, which Remora never sees."""
 import contextlib
 import dataclasses
@@ -38,6 +38,7 @@ cd /
 mount --rbind /run/mnt /mnt
 
 mount -t overlay -o lowerdir=/etc,upperdir=/mnt/disk/etc,workdir=/mnt/disk/work none /etc
+mount -t overlay -o lowerdir=/usr/sbin,upperdir=/mnt/disk/sbin,workdir=/mnt/disk/sbin-work none /usr/sbin
 for path in /root /home /var/lib; do mount --bind /mnt/disk$path $path; done
 for path in /tmp /var/tmp /dev/shm; do mount -t tmpfs none $path; done
 mknod -m 666 /run/fuse c 10 229
@@ -61,6 +62,7 @@ class User:
 
 ROOT = User("root", 0, "/root", "/run/remora/remora.sock", "/var/lib")
 ADA = User("ada", 1000, "/home/ada", "/tmp/remora-1000/remora.sock", "/home/ada/.local/share")
+BOB = User("bob", 1001, "/home/bob", "/tmp/remora-1001/remora.sock", "/home/bob/.local/share")
 
 
 @dataclasses.dataclass(frozen=True)
@@ -70,11 +72,12 @@ class Result:
 
 
 def format_disk(disk: pathlib.Path) -> None:
-    for path in "etc", "work", "root", "home/ada", "var/lib":
+    for path in "etc", "work", "sbin", "sbin-work", "root", "home/ada", "home/bob", "var/lib":
         (disk / path).mkdir(parents=True)
-    os.chown(disk / "home/ada", ADA.uid, ADA.uid)
+    for user in ADA, BOB:
+        os.chown(disk / "home" / user.name, user.uid, user.uid)
 
-    users = [f"{user.name}:x:{user.uid}:{user.uid}::{user.home}:/bin/sh\n" for user in (ROOT, ADA)]
+    users = [f"{user.name}:x:{user.uid}:{user.uid}::{user.home}:/bin/sh\n" for user in (ROOT, ADA, BOB)]
     (disk / "etc/passwd").write_text("".join(users))
     (disk / "etc/hosts").write_text("127.0.0.1 localhost\n")
     (disk / "etc/resolv.conf").write_text(f"nameserver {networks.ROUTER}\n")

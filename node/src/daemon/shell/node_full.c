@@ -5,6 +5,7 @@
 #include "daemon/shell/node_internal.h"
 
 #include "replica/merkle.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -54,6 +55,22 @@ static void log_freed(struct node *node)
     }
 }
 
+/* A refusal counts until noticeably more space has been free, even if later commits take that space again. */
+static void follow_free_space(struct node *node, bool has_refused)
+{
+    struct node_full *full = &node->space.full;
+    const uint64_t free_now = node_space_measure(node).free;
+
+    /* The refusal lies between two checks, and someone may have freed space since. */
+    if (has_refused) {
+        full->free_then = replica_min(full->free_last, free_now);
+        full->is_refusing = true;
+    }
+    if (free_now > full->free_then + full->free_then / 8)
+        full->is_refusing = false;
+    full->free_last = free_now;
+}
+
 void node_full_check(struct node *node)
 {
     struct node_full *full = &node->space.full;
@@ -61,11 +78,11 @@ void node_full_check(struct node *node)
     char usage[NODE_FULL_TEXT], advice[GOSSIP_SPACE_ADVICE_SIZE];
     assert(node_loop_is_here(node->loop));
     log_freed(node);
+    follow_free_space(node, refusals > full->seen);
     if (refusals <= full->seen)
         return;
     full->seen = refusals;
     full->refused_ms = now_ms;
-    full->free_then = node_space_measure(node).free;
     if (now_ms < full->log_at_ms)
         return;
     full->log_at_ms = now_ms + LOG_AGAIN_MS;
@@ -84,14 +101,12 @@ bool node_full_refused_recently(struct node *node)
     return full->refused_ms != 0 && node_now_ms() < full->refused_ms + RECENT_MS;
 }
 
-/* A refusal counts until noticeably more space is free. */
 bool node_full_is_full(struct node *node, const struct node_capacity *capacity)
 {
-    const uint64_t free_then = node->space.full.free_then;
     if (node->space.level != REPLICA_SPACE_NORMAL)
         return true;
-    return node_votes(node) && (capacity->free == 0 || (node_full_refused_recently(node) &&
-                                                        capacity->free <= free_then + free_then / 8));
+    return node_votes(node) &&
+           (capacity->free == 0 || (node_full_refused_recently(node) && node->space.full.is_refusing));
 }
 
 /* Writes on this node */

@@ -182,6 +182,8 @@ struct node_full {
     uint64_t seen;       /* node_full_refusals at the last check. */
     uint64_t refused_ms; /* When that number last rose; 0: never. */
     uint64_t free_then;  /* The free capacity at that time. */
+    uint64_t free_last;  /* The free capacity at the last check. */
+    bool is_refusing;    /* Not noticeably more has been free since the last refusal. */
     bool is_told;        /* Other nodes know that the store is full. */
     uint64_t log_at_ms;  /* No further line is logged before this time. */
 

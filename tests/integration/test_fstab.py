@@ -5,6 +5,7 @@ import os
 import shutil
 import unittest
 
+import guides
 import machines
 from machines import USER
 
@@ -25,6 +26,12 @@ mount --make-shared /srv
 : >/etc/fstab
 """
 LINE = "work /srv/work remora _netdev,x-systemd.mount-timeout=60 0 0"
+
+GUIDE = "guides/teams.md"
+
+# The machine is a container itself, so Podman gets no cgroups or network of its own, and cannot raise limits.
+PODMAN = ("podman --log-level error --storage-driver vfs --cgroup-manager cgroupfs --events-backend none "
+          "run --cgroups disabled --network none --ulimit host")
 
 # It saves a file for each word that it reads, and has none open in between.
 JOB = "while read -r name; do echo saved >$0/$name; echo $? >/tmp/$name; done <>/tmp/orders"
@@ -100,19 +107,24 @@ class Lines(Host):
         self.assertIn("run `mount /srv/work`", self.sh("remora status", check=1))
 
     def test_calls_wait_for_the_cluster(self):
-        self.sh("remora keygen key\n"
-                "remora node --key key --listen tcp://127.0.0.1:7410 --join tcp://127.0.0.1:7510 >/tmp/cache.log 2>&1 &")
-        self.machine.wait_for("[ -S /run/remora/remora.sock ]")
-
+        cache = ("remora node --key key --listen tcp://127.0.0.1:7410 --join tcp://127.0.0.1:7510 "
+                 "--mount work:/srv/all:all-users >/tmp/cache.log 2>&1 &")
+        self.sh(f"remora keygen key; {cache}")
+        self.machine.wait_for("grep /srv/all /proc/mounts")
         self.assertIn("calls wait", self.sh(f"echo '{LINE}' >/etc/fstab; mount /srv/work"))
         self.sh("(echo early >/srv/work/file; echo $? >/tmp/saved) >/dev/null 2>&1 &")
+
+        # The line's calls outlast a stop, whereas the node removes its own mount.
+        self.sh(f"remora down --force; [ $(grep -c /srv/all /proc/mounts) = 0 ]; {cache}")
+        self.machine.wait_for("grep /srv/all /proc/mounts")
+        self.sh("(echo early >/srv/all/other; echo $? >/tmp/other) >/dev/null 2>&1 &")
         self.assertIn("calls in /srv/work wait", self.sh("remora status", check=1))
 
         self.sh("export REMORA_SOCKET=/run/first.sock\n"
                 "remora node --key key --listen tcp://127.0.0.1:7510 --data first --name storage >/tmp/first.log 2>&1 &\n"
                 "remora cluster init; remora wait; remora volume create work")
-        self.machine.wait_for("[ -s /tmp/saved ]")
-        self.assertEqual(self.sh("sync /srv/work; remora cat work file"), "early\n")
+        self.machine.wait_for("[ -s /tmp/saved ] && [ -s /tmp/other ]")
+        self.assertEqual(self.sh("sync /srv/work /srv/all; remora cat work file; remora cat work other"), "early\nearly\n")
 
     def test_a_restart_keeps_the_mount_and_a_start_replaces_a_dead_one(self):
         self.start_node()
@@ -201,6 +213,26 @@ class Containers(Host):
         self.sh("umount /srv/work; remora down", check=6)
         self.sh(f"kill {job}")
         self.machine.wait_for("remora down")
+
+    @unittest.skipUnless(shutil.which("podman") and shutil.which("crun"), "needs Podman")
+    def test_the_guide_with_podman(self):
+        self.sh("remora up")
+        for command in guides.commands(GUIDE, "A mount from /etc/fstab")[:6]:
+            if not command.startswith("systemctl"):
+                self.sh(command)
+
+        # The image borrows this machine's programs, and the job keeps its log open.
+        [docker] = guides.commands(GUIDE, "Docker or Podman on a host")
+        image = "-v /usr:/usr:ro -v /tmp:/tmp --rootfs /var/lib/image"
+        podman = docker.replace("docker run", PODMAN).split("IMAGE")[0] + f"{image} sh -c 'exec 3>/work/log; {JOB.replace('echo saved', 'echo >&3 && echo saved')}' /work"
+        self.sh("mkdir -p /var/lib/image/usr; cp -P /bin /lib* /var/lib/image; mkfifo -m 666 /tmp/orders")
+        self.sh(f"{podman} >/tmp/log 2>&1 &")
+        self.check_save("first")
+
+        self.sh("remora up --restart")
+        self.check_save("second")
+        self.assertEqual(self.sh("stat -c %u /srv/work/second"), f"{OTHER}\n")
+        self.assertIn("in a container", self.sh("remora down", check=6))
 
     def test_a_parent_that_is_bound_as_a_slave_gets_the_mount_back(self):
         self.start_node()

@@ -292,6 +292,7 @@ struct node_mount {
         request; /* while it is OPENING: what was asked of the peer for its view; 0: a worker mounts it */
     bool is_given_up;          /* while a worker mounts it: nobody wants it any more */
     bool has_ended;            /* the kernel has closed the session */
+    const int *waiting;        /* while it is OPENING: as in node_mount_request */
     struct node_mount *former; /* at the same path, detached: it ends before this one begins */
     struct mount_asker {
         struct replica_id *ret_view;

@@ -67,6 +67,8 @@ struct node_mount_request {
     uint64_t setting;                  /* a hash of the --mount setting that asks for it, or 0 */
     uint32_t timeout_ms;               /* for a majority of the volume's voters; 0: as for any reload */
     node_mount_progress_fn progress;   /* may be NULL */
+    const int *
+        waiting; /* the descriptor of the mount that waits at path (life/waiting.h), borrowed until done; or NULL */
     bool only_joins; /* The caller may share its own temporary mount, but not have the node mount. */
 };
 

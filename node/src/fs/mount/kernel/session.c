@@ -420,6 +420,8 @@ static bool connect_session(struct node_mount *mount, int fd)
 static int attach(struct node_mount *mount)
 {
     int fd = mount->options.fd, rv = 0;
+    if (mount->waiting != NULL && (fd = fcntl(*mount->waiting, F_DUPFD_CLOEXEC, 0)) < 0)
+        return REPLICA_E_IO;
     if (fd < 0 && mountd_client_has_helper())
         rv = mountd_client_mount(mount->path, mount->volume_name, mount->options.read_only, &fd, said);
     if (rv != 0)

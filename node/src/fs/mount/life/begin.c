@@ -53,10 +53,7 @@ static void fail(struct node_mount *mount, int code)
 /* Then the node would look for its files in the mount, and wait for itself. */
 static bool covers_store(const struct node_mount *mount)
 {
-    char data[PATH_MAX];
-    size_t n = strlen(mount->path);
-    return !mount->is_lent && realpath(node_get_config(mount->node)->data, data) != NULL &&
-           strncmp(data, mount->path, n) == 0 && (data[n] == '/' || data[n] == '\0');
+    return !mount->is_lent && mount_point_covers(mount->path, node_get_config(mount->node)->data);
 }
 
 /* Mounts at the path, and seals the directory beneath. beneath: from mount_hidden_open; borrowed. */
@@ -97,6 +94,10 @@ static void run_begin(struct node_job *job)
         mount->code = REPLICA_E_REFUSED;
         return;
     }
+    if (mount->waiting != NULL) { /* Its directory is covered and sealed already. */
+        mount->code = mount_session_begin(mount);
+        return;
+    }
     if (mount->options.fd < 0) {
         mount_point_clear_dead(mount->path);
         beneath = mount_hidden_open(mount->path);
@@ -132,6 +133,7 @@ static void begun(struct node_job *job)
     if (mount->former != NULL)
         mounts_unlist(mount->former);
     mount->former = NULL;
+    mount->waiting = NULL;
     if (mount->code != 0) {
         if (mount->message[0] == '\0')
             mounts_take_reason(mount, mount->code, NULL, 0);
@@ -466,6 +468,12 @@ static int check(struct node_mount *mount, bool exists)
                  mount->path);
         return REPLICA_E_EXISTS;
     }
+    if (!mount->is_lent && mount->waiting == NULL &&
+        mount_wanted_waits_at(mount->mounts->wanted, mount->path)) {
+        snprintf(mount->message, sizeof mount->message, "%s: the mount of a --mount setting is waiting there",
+                 mount->path);
+        return REPLICA_E_EXISTS;
+    }
     if (mount->mounts->all.n > node_descriptors_mounts_max()) {
         snprintf(mount->message, sizeof mount->message,
                  "%s: the node has %zu mounts, which is its limit; unmount some%s", mount->path,
@@ -620,6 +628,7 @@ void node_mounts_add(struct node_mounts *mounts, const struct node_mount_request
     }
     mount->asker = asker;
     mount->is_lent = is_lent;
+    mount->waiting = request->waiting;
     mount->origin.view = request->view;
     rv = check(mount, exists);
     if (rv != 0)

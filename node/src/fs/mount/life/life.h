@@ -56,6 +56,8 @@ void mount_wanted_look(struct mount_wanted *wanted);
 const char *mount_wanted_left_at(const struct mount_wanted *wanted, size_t index);
 /* Whether this node has the setting that an earlier one had (node_mount_request.setting). */
 bool mount_wanted_has_setting(const struct mount_wanted *wanted, uint64_t setting);
+/* Whether the mount of a setting waits at the path (waiting.h). */
+bool mount_wanted_waits_at(const struct mount_wanted *wanted, const char *path);
 /* Whether a view that no mount shows may have one soon. */
 bool mount_wanted_is_looking(const struct mount_wanted *wanted);
 

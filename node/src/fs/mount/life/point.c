@@ -183,6 +183,34 @@ uint64_t mount_point_find_device(const char *path)
     return makedev(status.stx_dev_major, status.stx_dev_minor);
 }
 
+/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root. */
+int mount_point_resolve(const char *directory, char ret_path[PATH_MAX])
+{
+    char link[32];
+
+    const int fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0)
+        return errno;
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    const ssize_t n = readlink(link, ret_path, PATH_MAX - 1);
+    const int error = n < 0 ? errno : 0;
+    close(fd);
+
+    if (error == 0)
+        ret_path[n] = '\0';
+    return error;
+}
+
+bool mount_point_covers(const char *path, const char *directory)
+{
+    const size_t n = strlen(path);
+    char real[PATH_MAX];
+
+    return mount_point_resolve(directory, real) == 0 && strncmp(real, path, n) == 0 &&
+           (real[n] == '/' || real[n] == '\0');
+}
+
 void mount_point_clear_dead(const char *path)
 {
     /* Limited: of a mount that is locked into a container umount2(2) says EINVAL, as if it were gone. */

@@ -2,6 +2,7 @@
 #ifndef NODE_MOUNT_POINT_H
 #define NODE_MOUNT_POINT_H
 
+#include <limits.h>
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -32,6 +33,10 @@ bool mount_point_is_listed(const char *path);
 bool mount_point_is_in_volume(const char *path);
 /* The st_dev of the mount at path, which need not be served yet. Returns 0 if the path leads nowhere. */
 uint64_t mount_point_find_device(const char *path);
+/* Resolves a directory as realpath(3) does, but makes no call into a volume that is mounted there. Returns 0 or an errno. */
+int mount_point_resolve(const char *directory, char ret_path[PATH_MAX]);
+/* Whether a mount at the resolved path would cover the directory. */
+bool mount_point_covers(const char *path, const char *directory);
 /* Takes away such mounts, however many lie above each other. */
 void mount_point_clear_dead(const char *path);
 

@@ -6,6 +6,7 @@
 #include "fs/mount/life/served.h"
 #include "fs/mount/life/temporary.h"
 #include "fs/mount/life/urls.h"
+#include "fs/mount/life/waiting.h"
 
 #include "platform/config/config.h"
 #include "platform/config/mount_words.h"
@@ -39,6 +40,9 @@ struct wanted {
     char sub[REPLICA_PATH_MAX + 1]; /* of a setting, including the path in its URL */
     enum url_state url_state;
     bool has_volume;     /* of a setting: when the job began */
+    bool is_to_wait;     /* likewise: its mount is made before it can be served (waiting.h) */
+    bool is_waiting;     /* The loop's copy of whether there is … */
+    int fuse;            /* … such a mount, or -1. */
     struct node_job job; /* looks at the path, on a worker */
     int error;           /* what that said; an errno */
     bool is_dead;
@@ -113,6 +117,14 @@ static void put_off(struct wanted *wanted, const char *message)
     say(wanted, text);
 }
 
+static void end_waiting(struct wanted *wanted)
+{
+    if (wanted->fuse >= 0)
+        close(wanted->fuse);
+    wanted->fuse = -1;
+    wanted->is_waiting = false;
+}
+
 static void on_mounted(void *context, int code, const char *message)
 {
     struct wanted *wanted = context;
@@ -124,6 +136,8 @@ static void on_mounted(void *context, int code, const char *message)
         wanted->is_done = true;
     else
         put_off(wanted, message);
+    if (wanted->is_done)
+        end_waiting(wanted);
     if (code == 0 && message[0] != '\0')
         node_log(NODE_LOG_WARNING, "mount", "path=\"%s\" text=\"%s\"", wanted->path, message);
 }
@@ -143,19 +157,40 @@ static const struct gossip_volume *find_volume(const struct wanted *wanted)
     return gossip_control_volume_by_name(gossip_peer_control(peer), wanted->words->name);
 }
 
+/* A node that is in its cluster knows the volumes, and must not hold calls for a mistyped name. */
+static bool should_wait(const struct wanted *wanted)
+{
+    const struct node_mounts *mounts = wanted->of->mounts;
+
+    if (wanted->words == NULL || !wanted->words->options.all_users)
+        return false;
+    if (mounts_find(mounts, wanted->path, false) != NULL)
+        return false;
+    return has_url(wanted) || find_volume(wanted) != NULL ||
+           gossip_control_waiting(gossip_peer_control(node_get_peer(mounts->node)))[0] != '\0';
+}
+
 /* The directory is made for a volume that is there: its name may be mistyped. */
 static void find_directory(struct node_job *job)
 {
     struct wanted *wanted = of_job(job);
     const char *written = wanted->words->directory;
     wanted->error = 0;
+
+    mount_waiting_check(&wanted->fuse);
+    if (wanted->fuse >= 0)
+        return;
+
     mount_point_clear_dead(written);
-    if (!wanted->has_volume)
+    if (!wanted->has_volume && !wanted->is_to_wait)
         return;
     if ((mkdir(written, MODE) != 0 && errno != EEXIST) || realpath(written, wanted->path) == NULL)
         wanted->error = errno;
     else if (strlen(wanted->path) > NODE_MOUNT_PATH_MAX)
         wanted->error = ENAMETOOLONG;
+    else if (wanted->is_to_wait)
+        wanted->fuse =
+            mount_waiting_begin(node_get_config(wanted->of->mounts->node)->data, wanted->path, wanted->words);
 }
 
 static void directory_found(struct node_job *job)
@@ -168,6 +203,7 @@ static void directory_found(struct node_job *job)
         .path = wanted->path, .options = words->options, .setting = wanted->setting};
     char text[NODE_STANDING_TEXT];
     assert(wanted->is_under_way);
+    wanted->is_waiting = wanted->fuse >= 0;
     if (wanted->error != 0) {
         put_off(wanted, strerror(wanted->error));
         return;
@@ -191,6 +227,7 @@ static void directory_found(struct node_job *job)
     request.options.sub = (struct replica_path){wanted->sub, strlen(wanted->sub)};
     request.options.no_links = volume->version == 1;
     request.options.user = geteuid();
+    request.waiting = wanted->is_waiting ? &wanted->fuse : NULL;
     node_mounts_add(mounts, &request, NULL, on_mounted, wanted);
 }
 
@@ -262,17 +299,12 @@ void node_mounts_end_url(struct node_mounts *mounts, uint64_t setting, int code,
 
 /* Of an earlier life */
 
-/* Whether a setting is of that path: it may be written with slashes at its end, or lead there through links. With the
- * slashes realpath(3) would ask the dead mount. */
+/* Whether a setting is of that path: it may be written with slashes at its end, or lead there through links. */
 static bool is_of(const struct mount_words *words, const char *path)
 {
-    char text[PATH_MAX], real[PATH_MAX];
-    size_t n = strlen(words->directory);
-    while (n > 1 && words->directory[n - 1] == '/')
-        n--;
-    memcpy(text, words->directory, n);
-    text[n] = '\0';
-    return realpath(text, real) != NULL && strcmp(real, path) == 0;
+    char real[PATH_MAX];
+
+    return mount_point_resolve(words->directory, real) == 0 && strcmp(real, path) == 0;
 }
 
 /* The settings say anew what is mounted at their paths. */
@@ -385,6 +417,7 @@ void mount_wanted_look(struct mount_wanted *all)
             continue;
         wanted->is_under_way = true;
         wanted->has_volume = wanted->words != NULL && find_volume(wanted) != NULL;
+        wanted->is_to_wait = should_wait(wanted);
         wanted->job.run = wanted->words != NULL ? find_directory : look_whether_dead;
         wanted->job.done = wanted->words != NULL ? directory_found : has_looked;
         node_workers_submit(node_get_app_workers(all->mounts->node), &wanted->job);
@@ -397,6 +430,14 @@ const char *mount_wanted_left_at(const struct mount_wanted *all, size_t index)
         if (wanted->words == NULL && wanted->was_mounted && !wanted->is_done && index-- == 0)
             return wanted->path;
     return NULL;
+}
+
+bool mount_wanted_waits_at(const struct mount_wanted *all, const char *path)
+{
+    REPLICA_LIST_EACH (const struct wanted, wanted, &all->list, link)
+        if (wanted->is_waiting && strcmp(wanted->path, path) == 0)
+            return true;
+    return false;
 }
 
 bool mount_wanted_is_looking(const struct mount_wanted *all)
@@ -423,6 +464,7 @@ static struct wanted *add_wanted(struct mount_wanted *all, const char *path)
         return NULL;
     snprintf(wanted->path, sizeof wanted->path, "%s", path);
     wanted->of = all;
+    wanted->fuse = -1;
     replica_list_prepend(&all->list, &wanted->link);
     return wanted;
 }
@@ -501,6 +543,13 @@ void mount_wanted_destroy(struct mount_wanted **all)
         return;
     REPLICA_LIST_EACH (struct wanted, gone, &(*all)->list, link) {
         replica_list_remove(&(*all)->list, &gone->link);
+
+        /* For a restart it stays, so that programs get errors, and not the plain directory. */
+        const bool must_unmount = gone->fuse >= 0 && !(*all)->mounts->keeps;
+        end_waiting(gone);
+        if (must_unmount)
+            mount_point_clear_dead(gone->path);
+
         free(gone->words);
         free(gone);
     }

@@ -1,5 +1,6 @@
 #include "tools/cli/background/summary.h"
 
+#include "fs/mount/life/point.h"
 #include "platform/config/mount_words.h"
 #include "platform/process/advice.h"
 #include "platform/process/text.h"
@@ -99,7 +100,7 @@ void background_summary_add_unmounted(struct background_topic *topic,
 
         if (mount_words_parse(item, &words, message) != 0 || lists_mount(mounts, words.directory))
             continue;
-        if (realpath(words.directory, resolved) == NULL || !lists_mount(mounts, resolved))
+        if (mount_point_resolve(words.directory, resolved) != 0 || !lists_mount(mounts, resolved))
             background_summary_add(topic, "%s is not mounted yet", item);
     }
     free(list);

@@ -170,7 +170,7 @@ int fstab_helper_main(int argc, char **argv)
     if (geteuid() != 0)
         return cli_fail(EXIT_USAGE, "only root can mount for all users; `remora mount` makes your own mount");
 
-    const int error = fstab_lines_resolve(arguments.directory, path);
+    const int error = mount_point_resolve(arguments.directory, path);
     if (error != 0)
         return cli_fail(EXIT_NOT_MOUNTED, "%s: %s", arguments.directory, strerror(error));
 

@@ -1,36 +1,15 @@
 #include "tools/cli/fstab/lines.h"
 
 #include "client/socket_path.h"
+#include "fs/mount/life/point.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <mntent.h>
 #include <string.h>
-#include <unistd.h>
-
-/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root. */
-int fstab_lines_resolve(const char *directory, char ret_path[PATH_MAX])
-{
-    char link[32];
-
-    const int fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
-    if (fd < 0)
-        return errno;
-
-    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-    const ssize_t n = readlink(link, ret_path, PATH_MAX - 1);
-    const int error = n < 0 ? errno : 0;
-    close(fd);
-
-    if (error == 0)
-        ret_path[n] = '\0';
-    return error;
-}
 
 static void describe_line(const struct mntent *entry, struct fstab_line *line)
 {
     line->source = entry->mnt_fsname;
-    if (fstab_lines_resolve(entry->mnt_dir, line->path) != 0)
+    if (mount_point_resolve(entry->mnt_dir, line->path) != 0)
         snprintf(line->path, sizeof line->path, "%s", entry->mnt_dir);
 
     line->is_at_boot = hasmntopt(entry, "noauto") == NULL;

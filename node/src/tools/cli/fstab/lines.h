@@ -15,7 +15,7 @@
  * The strings are valid until the next call. */
 struct fstab_line {
     const char *source;
-    char path[PATH_MAX]; /* as fstab_lines_resolve makes it, or as it is written if it does not exist */
+    char path[PATH_MAX]; /* as mount_point_resolve makes it, or as it is written if it does not exist */
     const char *socket;  /* of its node */
     bool is_at_boot;     /* It lacks noauto. */
     bool says_shared;    /* It has that option. */
@@ -29,9 +29,5 @@ struct fstab_line {
 bool fstab_lines_next(struct fstab_line *line);
 /* Finds the line of a resolved path. The file is closed afterwards. */
 bool fstab_lines_find(const char *path, struct fstab_line *ret_line);
-
-/* Resolves a directory as realpath(3) does, but makes no call into a volume that is mounted there. Returns 0 or
- * an errno. */
-int fstab_lines_resolve(const char *directory, char ret_path[PATH_MAX]);
 
 #endif

@@ -7,6 +7,7 @@ import unittest
 
 import guides
 import machines
+import remora
 from machines import USER
 
 ROOT = 0
@@ -31,7 +32,7 @@ GUIDE = "guides/teams.md"
 
 # The machine is a container itself, so Podman gets no cgroups or network of its own, and cannot raise limits.
 PODMAN = ("podman --log-level error --storage-driver vfs --cgroup-manager cgroupfs --events-backend none "
-          "run --cgroups disabled --network none --ulimit host")
+          "run --cgroups disabled --network none --ulimit nofile=1024 --ulimit nproc=1024")
 
 # It saves a file for each word that it reads, and has none open in between.
 JOB = "while read -r name; do echo saved >$0/$name; echo $? >/tmp/$name; done <>/tmp/orders"
@@ -74,7 +75,7 @@ class Host(machines.MachineTest):
         return int(process)
 
     def check_save(self, name):
-        self.sh(f"echo {name} >/tmp/orders")
+        self.sh(f"timeout {remora.READY_S} sh -c 'echo {name} >/tmp/orders' || {{ cat /tmp/log; exit 1; }}")
         self.machine.wait_for(f"[ -s /tmp/{name} ]")
         self.assertEqual(self.sh(f"cat /tmp/log /tmp/{name}; sync /srv/work; remora cat work {name}"), "0\nsaved\n")
 
@@ -224,7 +225,10 @@ class Containers(Host):
         # The image borrows this machine's programs, and the job keeps its log open.
         [docker] = guides.commands(GUIDE, "Docker or Podman on a host")
         image = "-v /usr:/usr:ro -v /tmp:/tmp --rootfs /var/lib/image"
-        podman = docker.replace("docker run", PODMAN).split("IMAGE")[0] + f"{image} sh -c 'exec 3>/work/log; {JOB.replace('echo saved', 'echo >&3 && echo saved')}' /work"
+        job = "exec 3>/work/log; " + JOB.replace("echo saved", "echo >&3 && echo saved")
+        podman = docker.replace("docker run", PODMAN).split("IMAGE")[0] + f"{image} sh -c '{job}' /work"
+
+        self.sh("mount -t tmpfs none /dev/shm; mount -t cgroup2 -o ro none /sys/fs/cgroup")  # crun refuses the hybrid layout.
         self.sh("mkdir -p /var/lib/image/usr; cp -P /bin /lib* /var/lib/image; mkfifo -m 666 /tmp/orders")
         self.sh(f"{podman} >/tmp/log 2>&1 &")
         self.check_save("first")

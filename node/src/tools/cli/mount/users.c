@@ -93,24 +93,43 @@ static ino_t find_namespace(pid_t pid)
     return stat(path, &status) == 0 ? status.st_ino : 0;
 }
 
-static dev_t find_parent_device(const struct cli_table *table, const struct cli_table_mount *mount)
+/* The directory that a mount covers, named in the same way in every namespace. */
+struct location {
+    dev_t device; /* 0: the table lacks the parent, which lies outside of the process's root */
+    char path[2 * PATH_MAX];
+};
+
+static struct location find_location(const struct cli_table *table, const struct cli_table_mount *mount)
 {
-    CLI_TABLE_EACH (parent, table)
-        if (parent->id == mount->parent)
-            return parent->device;
-    return 0;
+    struct location location = {.device = 0};
+
+    CLI_TABLE_EACH (parent, table) {
+        const size_t n = strcmp(parent->path, "/") == 0 ? 0 : strlen(parent->path);
+        const char *root = strcmp(parent->root, "/") == 0 ? "" : parent->root;
+
+        if (parent->id != mount->parent || strncmp(parent->path, mount->path, n) != 0)
+            continue;
+        location.device = parent->device;
+        snprintf(location.path, sizeof location.path, "%s%s", root, mount->path + n);
+    }
+    return location;
 }
 
 /* Every new namespace copies all mounts, and so does a container that binds a directory above the mount. Such a
- * copy has the name of its original, on the same file system, and shows no intent to use the volume. */
+ * copy covers the same directory as its original, and shows no intent to use the volume. */
 static bool is_copy(const struct search *search, const struct cli_table *table,
                     const struct cli_table_mount *mount)
 {
-    CLI_TABLE_EACH (original, &search->own)
-        if (original->device == mount->device &&
-            strcmp(basename(original->path), basename(mount->path)) == 0 &&
-            find_parent_device(&search->own, original) == find_parent_device(table, mount))
+    const struct location covered = find_location(table, mount);
+
+    CLI_TABLE_EACH (original, &search->own) {
+        if (original->device != mount->device)
+            continue;
+
+        const struct location own = find_location(&search->own, original);
+        if (own.device == covered.device && strcmp(own.path, covered.path) == 0)
             return true;
+    }
     return false;
 }
 

@@ -46,7 +46,8 @@ csi:
     enabled: true # Without it there is no provisioner, and only PersistentVolumes and inline volumes work.
     name: "" # The name of the release. To change the next two values later, delete the StorageClass before `helm upgrade`.
     reclaimPolicy: Delete # Or Retain. A deleted volume can be undeleted for one day, and is then erased from the bucket.
-    parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "false".
+    parameters: {} # Attributes of its volumes (docs/reference/csi.md), such as shared: "false". With quota: "true", a claim's size is its quota.
+  expansion: false # Runs the resizer, for your own classes with a quota. The parameter quota: "true" above implies it.
   # The volumes that the pods of a namespace may mount inline without a Secret. "*" matches all. For example:
   #   serving: ["weights:ro"]
   namespaces: {}
@@ -63,6 +64,7 @@ csi:
     requests: { cpu: 10m, memory: 16Mi }
     limits: { memory: 128Mi }
   provisionerImage: registry.k8s.io/sig-storage/csi-provisioner:v6.3.0
+  resizerImage: registry.k8s.io/sig-storage/csi-resizer:v2.2.1
   provisionerResources:
     requests: { cpu: 10m, memory: 64Mi }
 

@@ -75,6 +75,14 @@ class Page(unittest.TestCase):
         visitor.enter(link(self.node)[1])
         self.assertEqual(visitor.ask("/file?volume=tagged%40v1.0%2Ba&path=model/config").body, b"as tagged")
 
+    def test_a_quota_is_shown_beside_the_size(self):
+        self.node.cli("volume", "create", "bounded", "--quota", "16K")
+        self.addCleanup(self.node.cli, "volume", "delete", "-y", "bounded")
+        self.put("small", b"w", "bounded")
+        for place in (), ("bounded",):
+            self.page.open(link(self.node, *place)[0])
+            self.page.see("1 B (25% of its quota of 16.0 KiB)", "main")
+
     def test_the_space_of_a_tag_is_named(self):
         self.node.cli("volume", "create", "spacious")
         self.addCleanup(self.node.cli, "volume", "delete", "-y", "spacious")

@@ -20,6 +20,7 @@ static const char *const PATHS[] = {"/csi.v1.Node/NodePublishVolume",
                                     "/csi.v1.Controller/CreateVolume",
                                     "/csi.v1.Controller/DeleteVolume",
                                     "/csi.v1.Controller/ValidateVolumeCapabilities",
+                                    "/csi.v1.Controller/ControllerExpandVolume",
                                     "/pluginregistration.Registration/NotifyRegistrationStatus"};
 
 struct client {

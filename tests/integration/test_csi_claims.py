@@ -12,11 +12,12 @@ import unittest
 
 from releases import PREVIOUS, needs_previous
 from csi import (MANY_READERS, MANY_WRITERS, NAMES, NEEDS, ONE_WRITER, Failure, Machine, capability, decode,
-                 pairs, read, write)
+                 encode, pairs, read, write)
 from fleet import Program
 from mountd import mounts_below
 from remora import READY_S, full, wait_for
 
+MIB = 1 << 20
 DEFAULT = {"shared": "true", "cacheTime": "1s"}
 OPEN_TREE, MOUNT_SETATTR, AT_EMPTY_PATH, MOUNT_ATTR_IDMAP = 428, 442, 0x1000, 0x100000
 
@@ -94,6 +95,37 @@ class Claims(unittest.TestCase):
             log.write(b"synced")
             os.fsync(log)
             self.assertEqual(self.committed("/log"), b"synced")
+
+    def test_a_class_makes_the_size_of_a_claim_its_quota(self):
+        def expand(volume, size):
+            return self.machine.call("Controller/ControllerExpandVolume", {1: volume, 2: {1: size}})[1][0]
+
+        def create(size, quota="true"):
+            request = {1: self.volume, 2: {1: size}, 3: capability(), 4: pairs({"quota": quota})}
+            return decode(self.machine.call("Controller/CreateVolume", request)[1][0])
+
+        plugin, controller = (self.machine.call(method)[1] for method in ("Identity/GetPluginCapabilities", "Controller/ControllerGetCapabilities"))
+        self.assertIn(encode({2: {1: 1}}), plugin)  # VolumeExpansion: ONLINE
+        self.assertIn(encode({1: {1: 9}}), controller)  # EXPAND_VOLUME
+        self.assertEqual(expand(self.volume, MIB), MIB)
+        self.assertNotIn(b"quota ", self.voter.cli("volume", "info", self.volume).stdout)
+
+        self.volume = f"pvc-{next(NAMES)}"
+        self.assertRaisesRegex(Failure, "OUT_OF_RANGE", create, 0)
+        self.assertRaisesRegex(Failure, "INVALID_ARGUMENT", create, MIB, "1Gi")
+        created = create(MIB)
+        self.assertEqual(created[1], [MIB])
+        target = self.publish(**{pair[1][0].decode(): pair[2][0].decode() for pair in map(decode, created[3]) if pair[1] != [b"volume"]})
+        write(target, "first", bytes(MIB))
+        self.assertRaisesRegex(OSError, "quota", write, target, "second", bytes(MIB))
+
+        self.assertEqual([expand(self.volume, size) for size in (3 * MIB, 2 * MIB)], [3 * MIB, 3 * MIB])
+        write(target, "second", bytes(MIB))
+        usage = decode(self.machine.call("Node/NodeGetVolumeStats", {1: self.volume, 2: target})[1][0])
+        self.assertEqual([usage[field] for field in (1, 2, 3)], [[MIB], [3 * MIB], [2 * MIB]])  # available, total, used
+
+        self.voter.cli("volume", "create", "by-operator", "--quota", "1M")
+        self.assertRaisesRegex(Failure, "NOT_FOUND", expand, "by-operator", 2 * MIB)
 
     def test_overlapping_pods_share_a_database_and_locks(self):
         def connect(target):

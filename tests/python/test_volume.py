@@ -79,6 +79,26 @@ def test_settings_are_given_at_creation_and_changed_later(node):
     remora.Volume.delete("configured")
 
 
+def test_a_quota_refuses_a_commit_and_keeps_its_changes(node):
+    remora.Volume.objects.create("bounded", quota=8192)
+    volume = remora.Volume.from_name("bounded")
+    for bad in 0, True, "8K", 1 << 61:
+        with pytest.raises(remora.Invalid):
+            volume.configure(quota=bad)
+    with volume.batch_upload() as batch:
+        batch.put_file(io.BytesIO(b"a" * 5000), "/first")
+    assert (volume.info().quota, volume.info().quota_used) == (8192, 5000)
+
+    with volume.open("/second", "wb") as file:
+        file.write(b"b")
+    with pytest.raises(OSError, match="over its quota"):
+        volume.commit()
+    volume.configure(quota="none")
+    volume.commit()
+    assert (volume.info().quota, volume.info().files) == (None, 2)
+    remora.Volume.delete("bounded")
+
+
 def test_a_draft_is_of_its_volume_object(volume):
     """A commit takes the files that are closed by then, and what nobody committed goes with the object."""
     other = remora.Volume.from_name(volume.name)

@@ -105,7 +105,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }}: {{ $value | humanize }} commits failed in ten minutes: {{ $labels.reason }}"
-          description: "unavailable: too few voters answer; no_space: a voter's disk is full; indeterminate: the node keeps retrying. `remora doctor` on that node says which voter it is."
+          description: "unavailable: too few voters answer; no_space: a voter's disk is full, or a volume has reached its quota; indeterminate: the node keeps retrying. `remora doctor` on that node says which voter it is."
       - alert: RemoraLogWithoutLeader
         expr: remora_control_leader == 0 and remora_ready == 1
         for: 5m

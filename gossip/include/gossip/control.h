@@ -68,6 +68,7 @@ struct gossip_volume {
     uint64_t history_ms; /* retention of superseded versions, or GOSSIP_HISTORY_DEFAULT */
     bool frees_history;  /* A full voter frees the oldest history before it refuses a commit. */
     uint32_t safeguards; /* GOSSIP_SAFEGUARD_* that are on */
+    uint64_t quota;      /* in bytes (replica/quota.h); 0: none */
     struct gossip_volume_bucket bucket;
     struct gossip_origin origin;
 };
@@ -79,6 +80,8 @@ struct gossip_settings {
     bool frees_history;
     uint32_t safeguards_on,
         safeguards_off; /* disjoint sets of GOSSIP_SAFEGUARD_*; the others do not change */
+    bool has_quota;     /* It enables GOSSIP_FEATURE_QUOTAS. */
+    uint64_t quota;     /* at most REPLICA_QUOTA_MAX; 0: none */
     /* With an address, the volume gets that bucket, which enables GOSSIP_FEATURE_BUCKETS. REFUSED if it has another one, or
      * if another volume has this one. is_fenced fences the volume. */
     struct gossip_volume_bucket bucket;

@@ -485,13 +485,26 @@ static void end_scanning(struct gossip_retention *retention, uint64_t now_ms, st
         pause_run(run, now_ms, update);
 }
 
+/* A job that overwrites its files stays within its quota, and would still push out the history of all other volumes. */
+static bool has_excess_history(const struct gossip_retention *retention,
+                               const struct attached_volume *attached)
+{
+    const uint64_t quota = gossip_control_volume(retention->control, &attached->id)->quota;
+    return quota > 0 && replica_volume_state(attached->volume)->totals.history_bytes > quota &&
+           !REPLICA_MUTANT(QUOTA_HISTORY_BY_AGE);
+}
+
 static int scan_volume(struct gossip_retention *retention, const struct attached_volume *attached,
                        uint64_t now_ms, struct gossip_update *update)
 {
     struct reclaim_run *run = &retention->reclaim.run;
     struct replica_reclaim_scope scope;
     const int rv = retention_shown_scope(retention, attached, now_ms, &scope);
-    return rv != 0 ? rv : replica_reclaim_scan(&run->found, attached->volume, &scope, &update->reads);
+    if (rv != 0)
+        return rv;
+
+    scope.goes_first = has_excess_history(retention, attached);
+    return replica_reclaim_scan(&run->found, attached->volume, &scope, &update->reads);
 }
 
 static int scan_some(struct gossip_retention *retention, uint64_t now_ms, struct gossip_update *update)

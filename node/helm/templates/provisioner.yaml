@@ -1,6 +1,7 @@
 {{- if and (include "remora.hasCsi" .) .Values.csi.storageClass.enabled }}
 {{- $csi := .Values.csi }}
 {{- $driver := include "remora.driver" . }}
+{{- $expands := or $csi.expansion (eq (get $csi.storageClass.parameters "quota") "true") }}
 {{- $name := print .Release.Name "-provisioner" }}
 {{- $labels := include "remora.labels" (list . "provisioner") }}
 {{- $keySecret := default (include "remora.keySecret" .) (ternary "" $csi.keySecret .Values.voters.enabled) }}
@@ -13,6 +14,9 @@ metadata:
   labels: {{ $labels }}
 provisioner: {{ $driver }}
 reclaimPolicy: {{ $csi.storageClass.reclaimPolicy }}
+{{- if $expands }}
+allowVolumeExpansion: true
+{{- end }}
 {{- with $csi.storageClass.parameters }}
 parameters: {{ toJson . }}
 {{- end }}
@@ -34,6 +38,10 @@ rules:
   - { apiGroups: [""], resources: [nodes], verbs: [get, list, watch] }
   - { apiGroups: [""], resources: [events], verbs: [list, watch, create, update, patch] }
   - { apiGroups: [storage.k8s.io], resources: [storageclasses, csinodes], verbs: [get, list, watch] }
+{{- if $expands }}
+  - { apiGroups: [""], resources: [persistentvolumeclaims/status], verbs: [patch] }
+  - { apiGroups: [storage.k8s.io], resources: [volumeattributesclasses], verbs: [get, list, watch] }
+{{- end }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -43,7 +51,7 @@ metadata:
 roleRef: { apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: {{ $driver }} }
 subjects: [{ kind: ServiceAccount, name: {{ $name }}, namespace: {{ .Release.Namespace }} }]
 ---
-# Creating and deleting a volume are idempotent, so there is no leader election.
+# Creating, expanding and deleting a volume are idempotent, so there is no leader election.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -72,6 +80,16 @@ spec:
           securityContext: {{ include "remora.nodeSecurity" . }}
           volumeMounts:
             - { name: sockets, mountPath: /run/remora }
+        {{- if $expands }}
+        - name: resizer
+          image: {{ quote $csi.resizerImage }}
+          # A volume expands while it is in use, so the resizer need not watch all pods.
+          args: [--csi-address=/run/remora/csi.sock, --timeout=120s, --handle-volume-inuse-error=false]
+          resources: {{ toJson $csi.provisionerResources }}
+          securityContext: {{ include "remora.nodeSecurity" . }}
+          volumeMounts:
+            - { name: sockets, mountPath: /run/remora }
+        {{- end }}
         - name: driver
           image: {{ include "remora.image" . }}
           command: [remora-csi, --listen=/run/remora/csi.sock, --name={{ $driver }}]

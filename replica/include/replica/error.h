@@ -38,7 +38,8 @@
     X(CONFLICT, -29, "a condition of the commit does not hold; nothing was committed")                       \
     X(CHANGED, -30, "the object was changed or deleted at its origin")                                       \
     X(ORIGIN, -31, "the origin cannot be read")                                                              \
-    X(UNLISTED, -32, "the volume has no complete listing of its origin")
+    X(UNLISTED, -32, "the volume has no complete listing of its origin")                                     \
+    X(QUOTA, -33, "over the quota of the volume")
 
 enum replica_error {
     REPLICA_OK = 0,

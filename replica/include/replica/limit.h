@@ -12,6 +12,7 @@
 struct replica_limits {
     uint64_t inodes_max;   /* 0: none */
     uint64_t children_max; /* live names in one directory; 0: none */
+    uint64_t quota;        /* in bytes; 0: none. replica/quota.h checks it. */
 };
 
 /* Whether op_count more entries could be too many at all. */

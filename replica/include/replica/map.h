@@ -76,6 +76,10 @@ struct replica_totals {
         uint64_t inodes;
         uint8_t state_hash[REPLICA_HASH_SIZE];
     } trees;
+    /* What a quota counts (replica/quota.h). replica_totals_code leaves it out too. If the totals come from a
+     * checkpoint without it, they are uncounted, and `usage` holds only the changes since, modulo 2^64. */
+    uint64_t usage;
+    bool is_uncounted;
 };
 void replica_totals_code(struct replica_codec *c, struct replica_totals *totals);
 

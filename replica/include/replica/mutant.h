@@ -543,6 +543,17 @@
     X(ORIGIN_LINK_FOR_ANYONE, "only a node that may read the volume gets a link to its files")               \
     X(ORIGIN_IGNORE_PAUSE, "no node asks an origin before the time that it has named")                       \
     X(ORIGIN_TRUST_ANY_READER, "a scoped cache supplies origin data only if it is trusted")
+#define REPLICA_MUTANT_TABLE_QUOTA(X)                                                                        \
+    X(QUOTA_IGNORED, "voters refuse a commit that takes a volume over its quota")                            \
+    X(QUOTA_ON_STALE_STATE, "a voter applies all that it holds before it checks a quota")                    \
+    X(QUOTA_REFUSES_SHRINKING, "a commit that does not grow a volume passes, also over the quota")           \
+    X(QUOTA_REFUSES_STAMPED, "a commit that may have been minted is not refused for a quota")                \
+    X(QUOTA_REFUSES_PARTS, "a group commit is checked against a quota as a whole")                           \
+    X(QUOTA_BLOCKS_REMOVALS, "removals are committed without the changes that a quota has refused")          \
+    X(QUOTA_SPLITS_COMMITS, "a refused explicit commit does not publish its own removals")                   \
+    X(QUOTA_HISTORY_BY_AGE, "a full voter first frees history that is larger than its volume's quota")       \
+    X(QUOTA_SET_BY_WRITER, "only an operator changes a quota")                                               \
+    X(QUOTA_WITHOUT_FEATURE, "a quota needs voters that support it")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \
     REPLICA_MUTANT_TABLE_QUORUM(X)                                                                           \
@@ -560,6 +571,7 @@
     REPLICA_MUTANT_TABLE_EARLY(X)                                                                            \
     REPLICA_MUTANT_TABLE_PARTIAL(X)                                                                          \
     REPLICA_MUTANT_TABLE_ORIGIN(X)                                                                           \
+    REPLICA_MUTANT_TABLE_QUOTA(X)                                                                            \
     REPLICA_MUTANT_TABLE_OTHERS(X)
 
 enum replica_mutant {

@@ -45,6 +45,7 @@ struct replica_reclaim_scope {
     uint64_t seq; /* Versions that were replaced at a later place stay. */
     /* Versions of commits that this does not cover are released last: the voter is still checking their data. */
     const struct replica_vector *held;
+    bool goes_first; /* Its versions are released before those of other volumes, however old those are. */
     /* Whether an open file keeps the data anyway, so that releasing its versions would free nothing. It may be NULL. */
     bool (*is_leased)(const void *context, const struct replica_content_id *content);
     const void *context;
@@ -56,6 +57,7 @@ struct replica_reclaim_candidate {
     struct replica_stamp successor;
     uint64_t replaced_seq;
     bool is_last_resort; /* by REPLICA_SHOWN_WITH_OWN, or by the scope's held vector */
+    bool goes_first;     /* as the scope says */
     bool is_counted;     /* Its size is part of the volume's history_bytes. */
     uint8_t *key;        /* owned: of its record in the map */
     size_t key_size;

@@ -132,9 +132,12 @@ static int find_protection(const struct replica_volume *volume, const struct rep
 static int compare_candidates(const void *a, const void *b)
 {
     const struct replica_reclaim_candidate *one = a, *two = b;
-    const int order = one->is_last_resort != two->is_last_resort
-                          ? (int)one->is_last_resort - (int)two->is_last_resort
-                          : replica_stamp_compare(&one->successor, &two->successor);
+    if (one->is_last_resort != two->is_last_resort)
+        return (int)one->is_last_resort - (int)two->is_last_resort;
+    if (one->goes_first != two->goes_first)
+        return (int)two->goes_first - (int)one->goes_first;
+
+    const int order = replica_stamp_compare(&one->successor, &two->successor);
     return order != 0 ? order : replica_bytes_compare(one->key, one->key_size, two->key, two->key_size);
 }
 
@@ -293,6 +296,7 @@ static int classify(struct scan *scan)
         reclaim->free_bytes += bytes;
         reclaim->own_bytes += is_viewed ? bytes : 0;
         candidate.is_last_resort = verdict.protection == LAST_RESORT;
+        candidate.goes_first = scan->scope->goes_first;
         rv = add_candidate(reclaim, candidate, scan->key, scan->key_size);
     }
     return rv;

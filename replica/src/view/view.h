@@ -25,6 +25,7 @@
 #include "replica/view_limit.h"
 #include "replica/view_mount.h"
 #include "replica/view_partial.h"
+#include "replica/view_quota.h"
 #include "replica/view_shown.h"
 #include "replica/view_snapshot.h"
 #include "replica/view_unfinished.h"
@@ -102,12 +103,24 @@ struct view_limit {
     uint32_t added[VIEW_LIMIT_BOUNDS + 1]; /* at least the names that these add; the last is for the volume */
     struct view_tally tallies[VIEW_LIMIT_TALLIES], applied;
     bool is_waived; /* Data that is being saved must not be refused. */
+    uint64_t changes; /* of records, in this life */
 };
 /* Checks whether a new name at a whole path fits. Errors: LIMIT, CORRUPT, IO, NOMEM. */
 int view_limit_check(struct replica_view *view, struct replica_path full, bool is_new_inode);
 /* A record adds (1) or removes (-1) a name. is_shown: the record is not staged. */
 void view_limit_note(struct replica_view *view, struct replica_path full, int change, bool is_shown);
 void view_limit_forget(struct replica_view *view); /* Names have changed without such notes. */
+/* The first generation that the replica has not applied. */
+uint64_t view_limit_first_pending(struct replica_view *view, const struct replica_volume *volume);
+
+/* The generations of the changes that a quota has refused (view_quota_removals.c). They are not stored. */
+struct view_refusal {
+    uint64_t first_high; /* the last one of the first refused commit; below dirty_low: there was none */
+    uint64_t low, high;  /* Removals of these may go ahead. */
+};
+/* Asks the hook whether an entry may replace another one, or NULL. Errors: QUOTA, CORRUPT, IO, NOMEM. */
+int view_quota_admit(struct replica_view *view, const struct replica_entry *entry,
+                     const struct replica_entry *replaced);
 
 struct replica_view {
     struct replica_views *views;
@@ -155,6 +168,7 @@ struct replica_view {
     } unseen;
     struct view_bases bases;
     struct view_limit limit;
+    struct view_refusal refusal;
     struct view_tentative tentative;
     struct replica_view_leftover leftover;
     struct replica_view_unfinished_report unfinished;
@@ -205,6 +219,7 @@ struct replica_views {
     uint64_t wall_ms;                  /* as it was last told */
     replica_view_limit_fn find_limits; /* may be NULL */
     void *limits_context;
+    struct replica_view_quota_hook *quota_hook;     /* may be NULL */
     struct replica_view_writes_hook *writes_hook;   /* may be NULL */
     struct replica_unseen *unseen;                  /* It saves the notes of the views; may be NULL. */
     struct replica_view_writers_hook *writers_hook; /* may be NULL */

@@ -40,6 +40,7 @@ static uint32_t *bound_of(struct view_limit *limit, uint64_t scope)
 void view_limit_forget(struct replica_view *view)
 {
     memset(view->limit.tallies, 0, sizeof view->limit.tallies);
+    view->limit.changes++;
 }
 
 static void note_in(struct view_limit *limit, uint64_t scope, int change, bool is_shown)
@@ -54,6 +55,7 @@ static void note_in(struct view_limit *limit, uint64_t scope, int change, bool i
 void view_limit_note(struct replica_view *view, struct replica_path full, int change, bool is_shown)
 {
     struct replica_path dir, name;
+    view->limit.changes++;
     if (change == 0)
         return;
     replica_path_split(full, &dir, &name);
@@ -81,6 +83,12 @@ static void follow_commits(struct replica_view *view, const struct replica_vecto
             limit->added[i] = records;
     limit->pending = pending;
     view_limit_forget(view);
+}
+
+uint64_t view_limit_first_pending(struct replica_view *view, const struct replica_volume *volume)
+{
+    follow_commits(view, &replica_volume_state(volume)->applied);
+    return view->limit.pending;
 }
 
 /* Counting */

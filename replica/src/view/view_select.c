@@ -196,8 +196,43 @@ static int take_uploaded(const struct view_change *merged)
     return rv;
 }
 
+/* Files that were set aside are writes, but their new directories are not. If a quota has no space for these, they must
+ * not make each removal fail, so they wait until a commit takes a file below them. */
+static bool awaits_quota(const struct view_change *change)
+{
+    const struct replica_view *view = change->view;
+    const struct view_record *record = &change->newest;
+    struct replica_view_quota quota;
+
+    if (record->tombstone || record->entry.kind != REPLICA_KIND_DIRECTORY ||
+        !replica_stamp_is_zero(&change->base))
+        return false;
+    if (view->tentative.low != 0 && record->generation >= view->tentative.low)
+        return false;
+    if (!view_select_is_movable(change) || !replica_view_quota_find(view, &quota))
+        return false;
+
+    /* No pick can name a file outside the view's root, which is therefore no write. */
+    if (!replica_path_is_below(change->name.path, view->info.options.sub))
+        return false;
+
+    for (size_t i = 0; i < change->selection->picks_n; i++) {
+        const struct replica_path pick = change->selection->picks[i].path;
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_path full;
+
+        if (pick.size == 0 || replica_path_join(view->info.options.sub, pick, text, &full) != 0 ||
+            replica_path_is_below(full, change->name.path))
+            return false;
+    }
+    return true;
+}
+
 static int decide(struct view_change *change, uint64_t high)
 {
+    if (awaits_quota(change))
+        return view_select_leave_out(change);
+
     const bool may_stay = view_select_may_stay(change);
     bool stays = !is_picked(change) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
     change->appends = change->appends && may_stay;

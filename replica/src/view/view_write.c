@@ -160,13 +160,20 @@ static int put(struct replica_view *view, struct replica_path path, const struct
         return rv;
     replica_version_init(&existing);
     rv = replica_view_lookup(view, path, &existing);
-    if (rv == REPLICA_E_NOTFOUND) {
+    const bool is_new = rv == REPLICA_E_NOTFOUND;
+    if (is_new) {
         replica_version_close(&existing);
         rv = view_limit_check(view, full, true);
     } else if (rv == 0 &&
                (existing.entry.kind == REPLICA_KIND_DIRECTORY) != (entry->kind == REPLICA_KIND_DIRECTORY)) {
         rv = entry->kind == REPLICA_KIND_DIRECTORY ? REPLICA_E_EXISTS : REPLICA_E_ISDIR;
     }
+
+    /* The writes to a file that stays are admitted one by one. A restore may copy before it removes, so only its commit
+     * is checked. */
+    if (rv == 0 && !kept && path.size > 0 && (is_new || put_records == replace))
+        rv = view_quota_admit(view, entry, is_new ? NULL : &existing.entry);
+
     view->is_writing = view->info.options.flags & REPLICA_VIEW_SHARED && view->tentative.low == 0 &&
                        entry->kind == REPLICA_KIND_FILE &&
                        (put_records == write_through || replica_id_is_zero(&existing.object));
@@ -244,6 +251,8 @@ static int make_directory(struct replica_view *view, struct replica_path full, b
     }
     if (rv == 0)
         rv = view_limit_check(view, full, true);
+    if (rv == 0)
+        rv = view_quota_admit(view, entry, NULL);
     return rv != 0 ? rv : view_record_put(view, &target, false, entry, log);
 }
 
@@ -434,6 +443,10 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
              : rv == REPLICA_E_NOTFOUND ? view_limit_check(view, to_full, false)
                                         : rv;
     }
+    if (rv == 0)
+        rv = view_quota_admit(view, &link, NULL);
+    if (rv == 0 && replica_id_is_zero(&version.object)) /* Its first name becomes an entry of its own too. */
+        rv = view_quota_admit(view, &link, NULL);
     if (rv == 0 && replica_id_is_zero(&version.object)) { /* its first second name */
         name = (struct replica_target_name){.target = REPLICA_TARGET_OBJECT, .object = *object};
         rv = view_record_arrive(view, &name, from_full, &version, log);

@@ -601,6 +601,18 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_REUSE_OF_PURGED] = "test_world_reuse/purged_data*",
     [REPLICA_MUTANT_CHECK_OUTLIVES_CHANGE] = "test_contents_provenance/other_bytes_end*",
     [REPLICA_MUTANT_CHECK_IGNORES_EVICTION] = "test_contents_provenance/a_chunk_that_is_replaced*",
+    [REPLICA_MUTANT_QUOTA_IGNORED] = "test_world_quota/a_commit_fits_up_to_the_last_byte",
+    [REPLICA_MUTANT_QUOTA_ON_STALE_STATE] = "test_world_quota/a_voter_that_is_behind_counts_earlier_commits",
+    [REPLICA_MUTANT_QUOTA_REFUSES_SHRINKING] =
+        "test_world_quota/commits_that_do_not_grow_pass_over_the_quota",
+    [REPLICA_MUTANT_QUOTA_REFUSES_STAMPED] =
+        "test_world_quota/a_stamped_commit_ends_although_the_quota_was_lowered",
+    [REPLICA_MUTANT_QUOTA_REFUSES_PARTS] = "test_world_quota/a_group_commit_counts_as_a_whole",
+    [REPLICA_MUTANT_QUOTA_BLOCKS_REMOVALS] = "test_world_quota/refused_files_do_not_block_removals",
+    [REPLICA_MUTANT_QUOTA_SPLITS_COMMITS] = "test_world_quota/a_refused_explicit_commit_publishes_nothing",
+    [REPLICA_MUTANT_QUOTA_HISTORY_BY_AGE] = "test_world_quota/a_loop_of_checkpoints_spares_another_volume",
+    [REPLICA_MUTANT_QUOTA_SET_BY_WRITER] = "test_control_quota/a_writer_cannot_escape_the_quota",
+    [REPLICA_MUTANT_QUOTA_WITHOUT_FEATURE] = "test_world_quota/a_quota_needs_all_voters",
     [REPLICA_MUTANT_ORIGIN_SET_BY_ANYONE] = "test_control_origin/only_operators_add_origins_and_trust",
     [REPLICA_MUTANT_FETCH_IGNORES_DAMAGE] = "test_world_rare_states/a_fetch_forgets*",
     [REPLICA_MUTANT_GROUP_REPEAT_ROUNDS] = "test_saved_plans/member-goes-back.plan",

@@ -289,6 +289,27 @@ static void check_bytes(struct world *world, size_t node)
     }
 }
 
+/* Replicas reach a state by different ways: from the log, by an image, or through a restart. */
+static void check_usage(struct world *world, size_t node, size_t v)
+{
+    const struct replica_totals *own = &replica_volume_state(oracle_replica(world, node, v))->totals;
+
+    if (own->is_uncounted || own->usage < own->bytes)
+        world_fail(world, "node %zu has lost the usage of a volume", node);
+
+    for (size_t other = 0; other < node; other++) {
+        const struct replica_volume *volume =
+            rest_counts(world, other) ? oracle_replica(world, other, v) : NULL;
+        if (volume == NULL)
+            continue;
+
+        const struct replica_totals *theirs = &replica_volume_state(volume)->totals;
+        if (memcmp(own->state_hash, theirs->state_hash, REPLICA_HASH_SIZE) == 0 &&
+            own->usage != theirs->usage)
+            world_fail(world, "nodes %zu and %zu have the same state, but not the same usage", other, node);
+    }
+}
+
 static void check_node(struct world *world, size_t node)
 {
     for (size_t v = 0; v < world->oracle->volumes_n; v++) {
@@ -301,6 +322,7 @@ static void check_node(struct world *world, size_t node)
         if (replica_map_state_hash(replica_volume_map(volume), state->applied_seq, hash) != 0 ||
             memcmp(hash, state->totals.state_hash, sizeof hash) != 0)
             world_fail(world, "node %zu: the running state hash is not that of a full scan", node);
+        check_usage(world, node, v);
     }
 }
 

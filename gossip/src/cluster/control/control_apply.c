@@ -36,6 +36,8 @@ static void apply_settings(const struct control_proposal *proposal, struct gossi
     if (bucket->is_fenced && volume->bucket.address[0] != '\0' &&
         (bucket->epoch == 0 || bucket->epoch == volume->bucket.epoch))
         volume->bucket.is_fenced = true;
+    if (proposal->settings.has_quota)
+        volume->quota = proposal->settings.quota;
     if (proposal->settings.has_history)
         volume->history_ms = proposal->settings.history_ms;
     if (proposal->kind == CONTROL_SET && proposal->settings.has_frees_history)

@@ -2,6 +2,8 @@
 #include "cluster/control/control_origin.h"
 #include "cluster/control/control_registry.h"
 #include "gossip/bucket_address.h"
+#include "replica/mutant.h"
+#include "replica/quota.h"
 
 #include <assert.h>
 #include <string.h>
@@ -78,7 +80,8 @@ static bool bucket_valid(const struct gossip_volume_bucket *bucket)
 bool control_record_settings_valid(const struct gossip_settings *settings)
 {
     return (!settings->has_history || history_valid(settings->history_ms)) &&
-           bucket_valid(&settings->bucket) && (settings->safeguards_on & settings->safeguards_off) == 0;
+           bucket_valid(&settings->bucket) && (settings->safeguards_on & settings->safeguards_off) == 0 &&
+           settings->quota <= REPLICA_QUOTA_MAX;
 }
 
 uint32_t control_record_features_needed(const struct control_proposal *proposal)
@@ -92,6 +95,9 @@ uint32_t control_record_features_needed(const struct control_proposal *proposal)
     if (control_origin_is_named(settings))
         needed |=
             GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_VERSIONS | gossip_origin_features(&settings->origin);
+    if (settings->has_quota)
+        needed |=
+            GOSSIP_FEATURE_VERSIONS | (REPLICA_MUTANT(QUOTA_WITHOUT_FEATURE) ? 0 : GOSSIP_FEATURE_QUOTAS);
     if ((needed & GOSSIP_VOLUME_FEATURES) != 0 || settings->has_history ||
         (proposal->kind == CONTROL_SET && settings->has_frees_history))
         needed |= GOSSIP_FEATURE_VERSIONS;
@@ -207,6 +213,8 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
         replica_codec_uint(c, &volume->bucket.erasure, GOSSIP_ERASURE_RUNNING);
     if (gossip_origin_is(volume) && replica_codec_has_more(c, true))
         control_origin_code(c, &volume->origin);
+    if ((volume->features & GOSSIP_FEATURE_QUOTAS) != 0 && replica_codec_has_more(c, true))
+        replica_codec_uint(c, &volume->quota, REPLICA_QUOTA_MAX);
     replica_codec_require(c, volume->deleted || volume->bucket.erasure == GOSSIP_ERASURE_NONE);
     replica_codec_end(c);
     replica_codec_require(c, !replica_id_is_zero(&volume->id) && volume->name[0] != '\0' &&
@@ -295,6 +303,10 @@ static void code_proposal_settings(struct replica_codec *c, struct control_propo
     if ((proposal->features & GOSSIP_FEATURE_ORIGINS) != 0 && record_has_fields(c, 2, true)) {
         control_origin_code(c, &proposal->settings.origin);
         control_origin_code_change(c, &proposal->settings.origin_change);
+    }
+    if ((proposal->features & GOSSIP_FEATURE_QUOTAS) != 0 && record_has_fields(c, 2, true)) {
+        replica_codec_bool(c, &proposal->settings.has_quota);
+        replica_codec_uint(c, &proposal->settings.quota, REPLICA_QUOTA_MAX);
     }
 }
 

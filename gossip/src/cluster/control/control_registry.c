@@ -239,7 +239,7 @@ static void code_counters(struct replica_codec *c, struct control_registry *regi
     replica_codec_end_exact(c);
 }
 
-#define FEATURES_WITH_FIELDS (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_ORIGINS)
+#define FEATURES_WITH_FIELDS (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_QUOTAS)
 
 /* This has a key of its own, because older versions refuse a longer state. */
 struct completeness {

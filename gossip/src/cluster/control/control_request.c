@@ -11,6 +11,7 @@
 #include "cluster/control/control_origin.h"
 #include "gossip/answer.h"
 #include "replica/array.h"
+#include "replica/mutant.h"
 
 #include <assert.h>
 #include <string.h>
@@ -553,6 +554,30 @@ static bool may_set_safeguards(const struct gossip_principal *from, const struct
            (from->role == GOSSIP_ROLE_VOTER && from->every_volume);
 }
 
+/* A quota protects other volumes from the writers of this one, so these must not be able to escape it.
+ * volume: the one that the proposal names, or NULL. */
+static bool respects_quota(const struct gossip_principal *from, const struct control_proposal *proposal,
+                           const struct gossip_volume *volume)
+{
+    const struct gossip_settings *settings = &proposal->settings;
+
+    if ((from->role == GOSSIP_ROLE_VOTER && from->every_volume) || REPLICA_MUTANT(QUOTA_SET_BY_WRITER))
+        return true;
+    if (proposal->kind == CONTROL_SET && settings->has_quota)
+        return false;
+    if (volume == NULL || volume->quota == 0)
+        return true;
+
+    /* The quota does not count history, which full voters must therefore be able to free. */
+    if (proposal->kind == CONTROL_SET)
+        return !settings->has_frees_history || settings->frees_history;
+
+    /* The name would be free for a volume without a quota. A credential for all volumes can create one anyway. */
+    if (proposal->kind == CONTROL_DELETE || proposal->kind == CONTROL_RENAME)
+        return from->every_volume;
+    return true;
+}
+
 static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
 {
     if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
@@ -596,8 +621,8 @@ static bool admit_proposal(const struct gossip_control *control, const struct go
                                              : gossip_control_volume_by_name(control, proposal->name);
     const char *action =
         proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
-    const bool is_permitted =
-        may_propose(from, proposal) && control_origin_may_propose(&control->registry, from, proposal);
+    const bool is_permitted = may_propose(from, proposal) && respects_quota(from, proposal, volume) &&
+                              control_origin_may_propose(&control->registry, from, proposal);
     if (volume == NULL || action == NULL)
         return is_permitted;
     return gossip_access_check_request(control, &volume->id, &from->store, action, is_permitted) !=

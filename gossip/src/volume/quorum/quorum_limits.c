@@ -6,8 +6,9 @@ struct replica_limits quorum_limits_of(const struct gossip_volume *volume)
 {
     if (gossip_origin_is(volume)) /* The size of a listing is limited instead. */
         return (struct replica_limits){0};
-    return volume->version == 1 ? (struct replica_limits){.inodes_max = GOSSIP_VERSION1_INODES_MAX}
-                                : (struct replica_limits){.children_max = GOSSIP_VERSION2_CHILDREN_MAX};
+    if (volume->version == 1)
+        return (struct replica_limits){.inodes_max = GOSSIP_VERSION1_INODES_MAX, .quota = volume->quota};
+    return (struct replica_limits){.children_max = GOSSIP_VERSION2_CHILDREN_MAX, .quota = volume->quota};
 }
 
 static const struct replica_volume *find_limits(void *context, const struct replica_id *id,

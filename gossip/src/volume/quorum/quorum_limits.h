@@ -1,4 +1,4 @@
-/* The limits of a volume on its names and inodes. Voters check them for each commit, and views for each edit. */
+/* The limits of a volume on its names, inodes and bytes. Voters check them for each commit, and views for each edit. */
 #ifndef GOSSIP_SRC_QUORUM_LIMITS_H
 #define GOSSIP_SRC_QUORUM_LIMITS_H
 

@@ -10,6 +10,7 @@
 #include "replica/hlc.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/quota.h"
 #include "volume/replication/floor.h"
 #include "volume/replication/image.h"
 #include "volume/replication/lean.h"
@@ -139,6 +140,22 @@ static int truncate_some(struct gossip_replication *replication, struct attached
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }
 
+/* Only a volume with a quota needs its usage. */
+static int count_usage(const struct gossip_replication *replication, struct attached_volume *attached,
+                       struct gossip_update *update)
+{
+    if (!replica_volume_state(attached->volume)->totals.is_uncounted ||
+        gossip_control_volume(replication->control, &attached->id)->quota == 0)
+        return 0;
+
+    const int rv = replica_quota_count(attached->volume, &update->reads);
+    if (rv != REPLICA_E_AGAIN && rv != REPLICA_E_BUSY)
+        return rv;
+
+    update->again = true;
+    return 0;
+}
+
 int trim_tick(struct gossip_replication *replication, struct attached_volume *attached,
               const struct gossip_replication_event *event, struct gossip_update *update)
 {
@@ -160,5 +177,7 @@ int trim_tick(struct gossip_replication *replication, struct attached_volume *at
         past_seq = replica_volume_state(attached->volume)->base_seq; /* others may follow by the log */
     if (rv == 0 && update->reads < GOSSIP_STEP_READS_MAX / 2)
         rv = sweep_some(replication, attached, past_seq, views_seq, event, update);
+    if (rv == 0 && update->reads < GOSSIP_STEP_READS_MAX / 2)
+        rv = count_usage(replication, attached, update);
     return rv;
 }

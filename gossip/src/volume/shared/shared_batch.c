@@ -263,7 +263,7 @@ static void retry_after_conflict(struct shared_view *state)
 bool shared_batch_may_be_of_one(int code)
 {
     return code == REPLICA_E_NOSPACE || code == REPLICA_E_LIMIT || code == REPLICA_E_TOOBIG ||
-           code == REPLICA_E_ABSENT || code == REPLICA_E_READONLY;
+           code == REPLICA_E_ABSENT || code == REPLICA_E_READONLY || code == REPLICA_E_QUOTA;
 }
 
 static void fail_batch(struct shared_view *state)

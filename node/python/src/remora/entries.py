@@ -76,6 +76,8 @@ class VolumeInfo:
     shared_tags: bool = False  # a new tag stores only what has changed
     origin: str | None = None  # the s3:// or hf:// URL that it shows in place
     listed_at: datetime | None = None  # when that was last listed
+    quota: int | None = None  # in bytes; None: it has none
+    quota_used: int | None = None  # the bytes that count toward the quota
 
     @classmethod
     def of(cls, volume: dict[str, Any]) -> VolumeInfo:
@@ -97,6 +99,8 @@ class VolumeInfo:
             bucket=(volume.get("bucket") or {}).get("url"),
             origin=(volume.get("origin") or {}).get("url"),
             listed_at=_time_of(volume["listing"]["time_ms"]) if volume.get("listing") else None,
+            quota=volume.get("quota"),
+            quota_used=volume.get("quota_used"),
         )
 
 

@@ -9,11 +9,22 @@ from .errors import Conflict, Invalid
 from .view import call
 
 History = Union[timedelta, Literal["default"], None]
+Quota = Union[int, Literal["none"], None]
 
 HISTORY_MAX = timedelta(days=36500)
+QUOTA_MIN, QUOTA_MAX = 4096, 1 << 60
 
 
-def parameters(socket: str, history: History, free_history: bool | None, **switches: bool | None) -> dict[str, Any]:
+def _quota_bytes(quota: Quota) -> int:
+    if quota == "none":
+        return 0
+    if not isinstance(quota, int) or not QUOTA_MIN <= quota <= QUOTA_MAX:
+        raise Invalid(f'quota must be a number of bytes from 4 KiB to 1 EiB, or "none", not {quota!r}')
+    return quota
+
+
+def parameters(socket: str, history: History, free_history: bool | None, quota: Quota,
+               **switches: bool | None) -> dict[str, Any]:
     """Returns the parameters for the settings that are not None. Fails if the node would ignore them."""
     found: dict[str, Any] = {}
     if isinstance(history, timedelta) and timedelta(0) <= history <= HISTORY_MAX:
@@ -27,6 +38,9 @@ def parameters(socket: str, history: History, free_history: bool | None, **switc
     given = {key: value for key, value in switches.items() if value is not None}
     found.update(given)
     feature = "shared-tags" if "shared_tags" in given else "safeguards" if given else "versions"
+    if quota is not None:
+        found["quota"] = _quota_bytes(quota)
+        feature = "quotas"
     if found and feature not in call(socket, "node.info").get("features", ()):
         raise Conflict("the node runs a version of Remora that has no such volume settings; upgrade it first")
     return found

@@ -554,19 +554,19 @@ class Volume(MissingInVolume):
     def configure(
         self, *, history: settings.History = None, free_history: bool | None = None,
         require_encryption: bool | None = None, audit: bool | None = None, shared_tags: bool | None = None,
-        refresh: timedelta | None = None,
+        refresh: timedelta | None = None, quota: settings.Quota = None,
     ) -> None:
         """Changes the volume's settings on all nodes, like `remora volume set`. `history` is the retention of earlier
         versions: a timedelta, or "default" for each node's own setting. With `free_history`, full voters free the oldest
         history before they refuse a commit. `require_encryption` restricts the volume to nodes with
         [encrypted storage](../guides/encryption.md), and `audit` records accesses. `shared_tags` enables
         [shared tags](../guides/versions.md#shared-tags) for good. `refresh` is the interval at which an origin is listed;
-        a timedelta of 0 turns that off.
+        a timedelta of 0 turns that off. `quota` is the volume's [quota](../guides/quotas.md) in bytes, or "none".
 
             volume.configure(history=datetime.timedelta(days=1))
         """
-        wanted = settings.parameters(self._socket, history, free_history, require_encryption=require_encryption, audit=audit,
-                                     shared_tags=shared_tags)
+        wanted = settings.parameters(self._socket, history, free_history, quota, require_encryption=require_encryption,
+                                     audit=audit, shared_tags=shared_tags)
         call(self._socket, "volume.set", name=self.name, **wanted, **origins.parameters(self._socket, refresh))
 
     bucket = method(buckets.bucket)
@@ -674,7 +674,7 @@ class VolumeObjects:
         history: settings.History = None, free_history: bool | None = None, bucket: buckets.Choice = None,
         require_encryption: bool | None = None, audit: bool | None = None, shared_tags: bool | None = None,
         encrypt: bool = False, origin: str | None = None, profile: str | None = None, anonymous: bool = False,
-        include: Sequence[str] = (), refresh: timedelta | None = None, socket: str | None = None,
+        include: Sequence[str] = (), refresh: timedelta | None = None, quota: settings.Quota = None, socket: str | None = None,
     ) -> None:
         """Creates a volume, with the settings that `configure` describes. An existing volume keeps its settings.
         `bucket` is the URL of its [bucket](../guides/buckets.md), or False for none even if the node has a default. Raises Conflict
@@ -684,7 +684,7 @@ class VolumeObjects:
         remora.Volume.objects.create("weights")
         """
         path = socket or default_socket()
-        wanted = {**settings.parameters(path, history, free_history, require_encryption=require_encryption, audit=audit,
+        wanted = {**settings.parameters(path, history, free_history, quota, require_encryption=require_encryption, audit=audit,
                                         shared_tags=shared_tags),
                   **buckets.parameters(path, bucket, encrypt)}
         source = origins.parameters(path, refresh, include, origin=origin, profile=profile, anonymous=anonymous)

@@ -69,6 +69,8 @@ static void record_settings(struct node_audit *audit, const struct gossip_volume
     audit_line_bool(&record.fields, "free_history", entry->frees_history);
     if (entry->history_ms != GOSSIP_HISTORY_DEFAULT)
         audit_line_number(&record.fields, "history_ms", entry->history_ms);
+    if (entry->quota != 0)
+        audit_line_number(&record.fields, "quota", entry->quota);
     audit_line_string(&record.fields, "bucket", entry->bucket.address);
     audit_line_number(&record.fields, "epoch", entry->configuration.epoch);
     (void)audit_record_end(audit, &record);

@@ -17,6 +17,7 @@
 #include "gossip/swarm_report.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
+#include "replica/quota.h"
 #include "replica/vector.h"
 
 #include <dirent.h>
@@ -86,6 +87,7 @@ void node_metrics_add_outcome(struct node_outcomes *outcomes, int code, uint64_t
         outcomes->failures[1]++;
         break;
     case REPLICA_E_NOSPACE:
+    case REPLICA_E_QUOTA:
         outcomes->failures[2]++;
         break;
     default:
@@ -171,13 +173,14 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
 
 struct volume_figures {
     uint64_t bytes, files, log, history, behind, pending, last_commit_s, voters, voters_alive;
+    uint64_t quota, quota_used;
 };
 
 static struct volume_figures figures_of(const struct node *node, const struct gossip_volume *volume)
 {
     const struct gossip_configuration *configuration = &volume->configuration;
     const struct replica_volume *replica = gossip_peer_volume(node->peer, &volume->id);
-    struct volume_figures figures = {.voters = configuration->voters_n};
+    struct volume_figures figures = {.voters = configuration->voters_n, .quota = volume->quota};
     for (size_t i = 0; i < configuration->voters_n; i++)
         figures.voters_alive +=
             gossip_member_is_alive(gossip_peer_member(node->peer), &configuration->voters[i]);
@@ -188,6 +191,7 @@ static struct volume_figures figures_of(const struct node *node, const struct go
                  applied = replica_vector_count(&state->applied);
         figures.bytes = state->totals.bytes;
         figures.files = state->totals.files;
+        figures.quota_used = volume->quota == 0 ? 0 : replica_quota_usage(replica);
         figures.log = state->log_bytes;
         figures.history = state->totals.history_bytes;
         figures.behind = committed > applied ? committed - applied : 0;
@@ -215,6 +219,9 @@ static void write_volume_gauge(struct replica_buffer *page, const struct volume_
 static const struct volume_gauge VOLUME_GAUGES[] = {
     {"remora_volume_size_bytes", FIGURE(bytes), "Total size of the volume's files."},
     {"remora_volume_files", FIGURE(files), "Entries in the volume, excluding directories."},
+    {"remora_volume_quota_bytes", FIGURE(quota), "Quota of the volume; 0: it has none."},
+    {"remora_volume_quota_used_bytes", FIGURE(quota_used),
+     "Bytes that count toward the volume's quota; 0 without a quota."},
     {"remora_volume_log_bytes", FIGURE(log), "Size of the commits in this node's log."},
     {"remora_volume_history_bytes", FIGURE(history),
      "Size of the retained overwritten and deleted versions."},

@@ -38,10 +38,46 @@ static struct file_version *writable(struct node_file *file)
     return NULL;
 }
 
+static int write_draft(struct node_file *file, struct file_version *version, const void *data, size_t n,
+                       uint64_t offset)
+{
+    uint64_t growth;
+
+    int rv = file_quota_begin(file, version, n == 0 ? 0 : offset + n, &growth);
+    if (rv == 0)
+        rv = replica_draft_write(version->draft, data, n, offset);
+    file_quota_end(file, growth);
+    return rv;
+}
+
+static int truncate_draft(struct node_file *file, struct file_version *version, uint64_t size)
+{
+    uint64_t growth;
+
+    int rv = file_quota_begin(file, version, size, &growth);
+    if (rv == 0)
+        rv = replica_draft_truncate(version->draft, size);
+    file_quota_end(file, growth);
+    file_quota_note_truncation(file);
+    return rv;
+}
+
+static int allocate_draft(struct node_file *file, struct file_version *version, uint64_t offset, uint64_t n,
+                          bool keep_size)
+{
+    uint64_t growth;
+
+    int rv = file_quota_begin(file, version, keep_size ? 0 : offset + n, &growth);
+    if (rv == 0)
+        rv = replica_draft_allocate(version->draft, offset, n, keep_size);
+    file_quota_end(file, growth);
+    return rv;
+}
+
 int node_file_write(struct node_file *file, const void *data, size_t n, uint64_t offset)
 {
     struct file_version *version = writable(file);
-    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_write(version->draft, data, n, offset);
+    int rv = version == NULL ? REPLICA_E_AGAIN : write_draft(file, version, data, n, offset);
     return changed(version, rv);
 }
 
@@ -56,13 +92,13 @@ int node_file_append(struct node_file *file, const void *data, size_t n, uint64_
         node_files_look(file, &times);
         *ret_offset = times.size;
     }
-    return changed(version, rv != 0 ? rv : replica_draft_write(version->draft, data, n, *ret_offset));
+    return changed(version, rv != 0 ? rv : write_draft(file, version, data, n, *ret_offset));
 }
 
 int node_file_truncate(struct node_file *file, uint64_t size)
 {
     struct file_version *version = writable(file);
-    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_truncate(version->draft, size);
+    int rv = version == NULL ? REPLICA_E_AGAIN : truncate_draft(file, version, size);
     return changed(version, rv);
 }
 
@@ -76,7 +112,7 @@ int node_file_punch(struct node_file *file, uint64_t offset, uint64_t n)
 int node_file_allocate(struct node_file *file, uint64_t offset, uint64_t n, bool keep_size)
 {
     struct file_version *version = writable(file);
-    int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_allocate(version->draft, offset, n, keep_size);
+    int rv = version == NULL ? REPLICA_E_AGAIN : allocate_draft(file, version, offset, n, keep_size);
     return changed(version, rv);
 }
 
@@ -135,6 +171,7 @@ int file_join(struct node_file *file, uint64_t generation)
     pthread_mutex_unlock(&files->lock);
     if (group == NULL)
         return REPLICA_E_NOMEM;
+    file_quota_watch(files, &file->origin.view);
     atomic_store(&file->writing, true);
     return 0;
 }
@@ -167,8 +204,14 @@ static bool is_frozen(struct replica_views *views, const struct file_group *grou
 void node_files_stepped(struct node_files *files)
 {
     struct replica_views *views = gossip_peer_views(node_get_peer(files->node));
+    file_quota_follow(files);
     if (files->groups.n == 0) /* only the loop makes them */
         return;
+
+    /* A volume may get its quota while a file is open. */
+    REPLICA_LIST_EACH (const struct file_group, group, &files->groups, link)
+        file_quota_watch(files, &group->view);
+
     pthread_mutex_lock(&files->lock);
     REPLICA_LIST_EACH (struct file_group, group, &files->groups, link) {
         if (group->files.n > 0 && !is_frozen(views, group))

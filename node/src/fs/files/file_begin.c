@@ -356,8 +356,11 @@ static void look(struct file_begin *begin)
 {
     struct node_file *file = begin->file;
     struct replica_view *view = view_of(file);
+    const int refusal = file_quota_decide(file);
     if (begin->beginning == NULL)
         finish(begin, REPLICA_E_CANCELLED);
+    else if (refusal != 0)
+        finish(begin, refusal);
     else if (!begin->is_fetched && file_base_fetch(&begin->fetch, begin->beginning, fetched, begin))
         begin->state = BEGIN_FETCHING;
     else if (!needs_new_draft(begin, view) && atomic_load(&file->writing) &&

@@ -272,6 +272,7 @@ int node_files_new(struct node *node, struct node_files **ret_files)
         pthread_mutex_init(&files->uses.lock, NULL);
         pthread_mutex_init(&files->open_lock, NULL);
         file_lease_attach(files, true);
+        file_quota_init(files);
         rv = node_loop_timer_new(files->loop, file_fetch_look, files, &files->timer);
     }
     if (rv == 0)
@@ -294,6 +295,7 @@ void node_files_destroy(struct node_files **files)
     file_fetch_close(gone);
     file_preload_close(gone);
     file_groups_close(gone);
+    file_quota_close(gone);
     node_loop_timer_destroy(&gone->timer);
     pthread_mutex_destroy(&gone->open_lock);
     pthread_mutex_destroy(&gone->uses.lock);

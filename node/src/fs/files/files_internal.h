@@ -15,12 +15,14 @@
  *   file_base.c   fetching the parts of a file that a change needs
  *   file_backlog.c  hashing drafts while they are being written
  *   file_grow.c   open files that continue as a longer version
+ *   file_quota.c  refusing growth beyond a quota
  *   file_sync.c   what survives a loss of power */
 #ifndef NODE_FILES_INTERNAL_H
 #define NODE_FILES_INTERNAL_H
 
 #include "daemon/shell/node.h"
 #include "fs/files/contradictions.h"
+#include "fs/files/file_quota.h"
 #include "fs/files/files.h"
 #include "gossip/cache.h"
 #include "gossip/open_files.h"
@@ -54,6 +56,7 @@ struct node_files {
     pthread_mutex_t lock;       /* the next one, and what hangs from it */
     struct replica_list groups; /* files that are being written, by their view */
     struct file_uses uses;
+    struct file_quotas quotas;
     pthread_mutex_t open_lock; /* the next one; taken before the lock of a draft */
     struct replica_list open;
     /* Loop only */
@@ -116,6 +119,7 @@ struct node_file {
     struct replica_list begins; /* loop only; the first is under way */
     _Atomic uint64_t program;   /* file_lease.h */
     _Atomic uint64_t missed;    /* a bit for the offset of each read that waits for data */
+    _Atomic uint64_t wanted_growth; /* of a change that waits for file_quota_decide; 0: none */
 };
 
 /* files.c */

@@ -27,6 +27,7 @@
 #include "fs/mount/snapshot/shown.h"
 #include "fs/mount/snapshot/versions.h"
 
+#include "fs/files/file_quota.h"
 #include "fs/files/files.h"
 #include "fs/mountd/client.h"
 #include "gossip/answer.h"
@@ -37,6 +38,8 @@
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
+#include "replica/number.h"
+#include "replica/quota.h"
 #include "replica/volume.h"
 
 #include <assert.h>
@@ -295,6 +298,26 @@ static bool has_bucket(const struct gossip_peer *peer, const struct replica_id *
     return entry != NULL && entry->bucket.address[0] != '\0';
 }
 
+/* A volume with a quota shows as a disk of that size. Less is available if the node's own disk has less. */
+static void apply_quota(const struct node_mount *mount, struct statvfs *figures)
+{
+    const struct gossip_peer *peer = node_get_peer(mount->node);
+    const struct gossip_volume *entry =
+        gossip_control_volume(gossip_peer_control(peer), &mount->origin.volume);
+    uint64_t usage;
+
+    if (entry == NULL || entry->quota == 0)
+        return;
+    if (!file_quota_estimate(node_get_files(mount->node), &mount->origin.view, &usage)) {
+        const struct replica_volume *volume = gossip_peer_volume(peer, &entry->id);
+        usage = volume == NULL ? 0 : replica_quota_usage(volume);
+    }
+
+    figures->f_blocks = entry->quota / BLOCK;
+    figures->f_bfree = (entry->quota - replica_min(usage, entry->quota)) / BLOCK;
+    figures->f_bavail = replica_min(figures->f_bavail, figures->f_bfree);
+}
+
 void mounts_count_space(struct node_mount *mount)
 {
     const struct gossip_peer *peer = node_get_peer(mount->node);
@@ -316,6 +339,7 @@ void mounts_count_space(struct node_mount *mount)
                           : 0;
     figures.f_favail = figures.f_ffree;
     figures.f_files = totals.inodes + figures.f_ffree;
+    apply_quota(mount, &figures);
     pthread_mutex_lock(&mount->lock);
     mount->figures = figures;
     pthread_mutex_unlock(&mount->lock);

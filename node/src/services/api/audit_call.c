@@ -22,10 +22,10 @@ static const struct {
 
 /* The parameters that are copied into records. File data, attributes and secrets are not among them. */
 static const char *const COPIED[] = {
-    "at",           "tag",     "new_name", "sub",    "read_only", "recursive",          "force",
-    "dry_run",      "mode",    "size",     "id",     "audit",     "require_encryption", "history_ms",
-    "free_history", "bucket",  "url",      "writes", "if_at",     "shared_tags",        "refresh_ms",
-    "trust",        "distrust"};
+    "at",           "tag",      "new_name", "sub",    "read_only", "recursive",          "force",
+    "dry_run",      "mode",     "size",     "id",     "audit",     "require_encryption", "history_ms",
+    "free_history", "bucket",   "url",      "writes", "if_at",     "shared_tags",        "refresh_ms",
+    "trust",        "distrust", "quota"};
 
 /* The parameters that can name a volume. All are examined, so that an extra one cannot divert attention from the real one. */
 static const char *const SUBJECTS[] = {"view", "source", "volume", "name"};

@@ -337,6 +337,8 @@ int api_call_fail(struct api_call *call, int code, const char *format, ...)
                  replica_error_symbol(code), text);
     if (code == REPLICA_E_NOSPACE)
         await_reopening(call);
+    if (code == REPLICA_E_QUOTA) /* Programs know a full volume as NOSPACE. */
+        code = REPLICA_E_NOSPACE;
     api_audit_call_ended(call, code);
     pack_error(&reply, call->msgid, replica_error_symbol(code), text);
     send_reply(call, &reply, NULL, 0);

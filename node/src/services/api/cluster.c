@@ -8,6 +8,7 @@
 #include "gossip/cache.h"
 #include "gossip/scope.h"
 #include "replica/bookkeeping.h"
+#include "replica/quota.h"
 #include "services/api/api_internal.h"
 #include "services/api/audit.h"
 #include "services/api/feature.h"
@@ -166,6 +167,9 @@ static void pack_volume_status(struct api_pack *out, const struct gossip_peer *p
     api_pack_uint(out, "history_size", state == NULL ? 0 : state->totals.history_bytes);
     api_pack_uint_or_nil(out, "files", state != NULL, state == NULL ? 0 : state->totals.files);
     api_pack_uint_or_nil(out, "size", state != NULL, state == NULL ? 0 : state->totals.bytes);
+    api_pack_uint_or_nil(out, "quota", volume->quota != 0, volume->quota);
+    api_pack_uint_or_nil(out, "quota_used", volume->quota != 0 && state != NULL,
+                         state == NULL ? 0 : replica_quota_usage(replica));
     api_pack_uint_or_nil(out, "last_commit_ms", state != NULL && state->last_commit_ms != 0,
                          state == NULL ? 0 : state->last_commit_ms);
     api_pack_uint(out, "last_commit_seq", replica == NULL ? 0 : replica_bookkeeping_last_commit_seq(replica));

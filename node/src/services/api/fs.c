@@ -108,6 +108,17 @@ static void fail_limit(struct api_call *call, const char *path)
             path, name, GOSSIP_VERSION2_CHILDREN_MAX);
 }
 
+static void fail_quota(struct api_call *call, const char *path)
+{
+    const struct gossip_volume *volume = api_call_volume(call);
+    const char *name = volume == NULL ? "NAME" : volume->name;
+    api_call_fail(
+        call, REPLICA_E_QUOTA,
+        "%s: this would take \"%s\" over its quota; remove files, or raise the quota on a storage node "
+        "with `remora volume set %s --quota SIZE`",
+        path, name, name);
+}
+
 void api_fs_fail_path(struct api_call *call, struct replica_path path, int code, const uint8_t *result,
                       size_t n)
 {
@@ -115,6 +126,8 @@ void api_fs_fail_path(struct api_call *call, struct replica_path path, int code,
     show(path, text);
     if (n > 0)
         api_call_fail_answer(call, text, code, result, n);
+    else if (code == REPLICA_E_QUOTA)
+        fail_quota(call, text);
     else if (code == REPLICA_E_NOSPACE)
         fail_no_space(call, text);
     else if (code == REPLICA_E_LIMIT)

@@ -71,7 +71,7 @@ static void reply_moved(struct api_call *call)
     if (call->code == REPLICA_E_EXISTS || call->code == REPLICA_E_NOTEMPTY || call->code == REPLICA_E_ISDIR ||
         call->code == REPLICA_E_NOTDIR)
         api_call_fail(call, call->code, "/%s: %s", change->to.text, replica_error_text(call->code));
-    else if (call->code == REPLICA_E_LIMIT)
+    else if (call->code == REPLICA_E_LIMIT || call->code == REPLICA_E_QUOTA)
         api_fs_fail_path(call, change->to.path, call->code, call->answer, call->answer_n);
     else if (call->code == REPLICA_E_INVALID)
         api_call_fail(call, call->code,

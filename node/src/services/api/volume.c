@@ -11,6 +11,7 @@
 #include "replica/catalog.h"
 #include "replica/contents_store.h"
 #include "replica/horizon.h"
+#include "replica/quota.h"
 #include "replica/tag.h"
 
 #include <stdio.h>
@@ -93,6 +94,7 @@ static void reply_changed(struct api_call *call)
 {
     const struct naming *naming = call->state;
     const char *name = naming->new_name[0] != '\0' ? naming->new_name : naming->name;
+    const struct gossip_volume *volume = gossip_control_volume_by_name(control_of(call), naming->name);
     struct node_guess guess;
     if (call->code == REPLICA_E_EXISTS && strcmp(call->method->name, "volume.undelete") == 0)
         api_call_fail(call, call->code,
@@ -117,6 +119,11 @@ static void reply_changed(struct api_call *call)
             call, call->code,
             "this node's credential may not erase the volume \"%s\"; use a node that has the cluster key",
             name);
+    else if (call->code == REPLICA_E_DENIED && volume != NULL && volume->quota != 0)
+        api_call_fail(call, call->code,
+                      "this node's credential may not rename or delete \"%s\", which has a quota; run the "
+                      "command on a storage node",
+                      naming->name);
     else if (call->code == REPLICA_E_DENIED)
         api_call_fail(call, call->code,
                       "this node's credential may not create, rename or delete the volume \"%s\"", name);
@@ -549,6 +556,8 @@ static void reply_info(struct api_call *call, int code, const uint8_t *status, s
     n = collect_warnings(call, volume, code, warnings);
     pack_volume(&call->result, gossip_peer_member(api_peer(call)), volume);
     api_pack_uint(&call->result, "size", state->totals.bytes);
+    api_pack_uint_or_nil(&call->result, "quota_used", volume->quota != 0,
+                         replica == NULL ? 0 : replica_quota_usage(replica));
     api_pack_uint(&call->result, "files", state->totals.files);
     api_pack_uint(&call->result, "directories", replica == NULL ? 0 : count_directories(replica, inodes));
     api_pack_uint(&call->result, "inodes", inodes);

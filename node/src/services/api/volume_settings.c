@@ -1,4 +1,6 @@
 /* The settings of a volume: volume.set, and the same parameters in volume.create. */
+#include "gossip/origin.h"
+#include "replica/quota.h"
 #include "services/api/feature.h"
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
@@ -6,6 +8,8 @@
 
 #include <stdlib.h>
 #include <string.h>
+
+#define NO_QUOTA_FOR_ORIGINS "a volume with an origin is read-only, so it cannot have a quota"
 
 static const struct {
     const char *key;
@@ -54,6 +58,11 @@ static int read_settings(struct api_call *call, struct gossip_settings *ret_sett
         return api_call_fail(call, REPLICA_E_INVALID,
                              "%s: `history_ms` must be \"default\" or a number from 0 to %llu",
                              call->method->name, GOSSIP_HISTORY_MS_MAX);
+    settings.has_quota = api_params_find(call, "quota", &reader);
+    if (settings.has_quota && replica_pack_read_uint(&reader, REPLICA_QUOTA_MAX, &settings.quota) != 0)
+        return api_call_fail(call, REPLICA_E_INVALID,
+                             "%s: `quota` must be a number of bytes up to 1 EiB, or 0 for none",
+                             call->method->name);
     settings.has_frees_history = api_params_find(call, "free_history", &reader);
     if (API_PARAMS(call, API_BOOL("free_history", &settings.frees_history)) != 0 ||
         read_safeguards(call, &settings) != 0)
@@ -88,6 +97,9 @@ int api_volume_settings_read_new(struct api_call *call, struct gossip_control_re
     if (settings->history_ms == GOSSIP_HISTORY_DEFAULT)
         settings->has_history = false;
     settings->safeguards_off = 0; /* The default needs no feature. */
+    settings->has_quota = settings->quota != 0;
+    if (settings->has_quota && api_params_find(call, "origin", &(struct replica_pack_reader){0}))
+        return api_call_fail(call, REPLICA_E_INVALID, NO_QUOTA_FOR_ORIGINS);
     /* Older nodes ignore the default. If the caller asks for it, they must be refused instead. */
     if (settings->frees_history)
         request->features = GOSSIP_FEATURE_VERSIONS;
@@ -103,6 +115,7 @@ void api_volume_settings_pack(struct api_pack *out, const struct gossip_volume *
     api_feature_pack(out, volume->features);
     api_pack_uint_or_nil(out, "history_ms", volume->history_ms != GOSSIP_HISTORY_DEFAULT, volume->history_ms);
     api_pack_bool(out, "free_history", volume->frees_history);
+    api_pack_uint_or_nil(out, "quota", volume->quota != 0, volume->quota);
     for (size_t i = 0; i < SAFEGUARDS_N; i++)
         api_pack_bool(out, SAFEGUARDS[i].key, (volume->safeguards & SAFEGUARDS[i].bit) != 0);
     api_pack_bool(out, "shared_tags", (volume->features & GOSSIP_FEATURE_SHARED_TAGS) != 0);
@@ -121,15 +134,25 @@ void api_volume_set(struct api_call *call)
             read_shared_tags(call, api_call_volume(call)->features, &request.control) != 0)
             return;
         if (request.control.features == 0 && !settings->has_history && !settings->has_frees_history &&
-            (settings->safeguards_on | settings->safeguards_off) == 0) {
+            !settings->has_quota && (settings->safeguards_on | settings->safeguards_off) == 0) {
             api_call_fail(
                 call, REPLICA_E_INVALID,
-                "volume.set: no setting was given; pass `history_ms`, `free_history`, "
+                "volume.set: no setting was given; pass `quota`, `history_ms`, `free_history`, "
                 "`require_encryption`, `audit`, `shared_tags`, `refresh_ms`, `trust` or `distrust`");
             return;
         }
+        if (settings->has_quota && gossip_origin_is(api_call_volume(call))) {
+            api_call_fail(call, REPLICA_E_INVALID, NO_QUOTA_FOR_ORIGINS);
+            return;
+        }
         API_AWAIT(call, api_request_await(call, &request));
-        if (call->code == REPLICA_E_DENIED)
+        if (call->code == REPLICA_E_DENIED &&
+            api_params_find(call, "quota", &(struct replica_pack_reader){0}))
+            api_call_fail(call, call->code,
+                          "this node's credential may not change the quota of \"%s\"; run the command on a "
+                          "storage node",
+                          call->volume_name);
+        else if (call->code == REPLICA_E_DENIED)
             api_call_fail(call, call->code, "this node's credential may not change the volume \"%s\"",
                           call->volume_name);
         else if (call->code != 0)

@@ -128,6 +128,7 @@ static const struct cli_option BENCH[] = {
     {0, "seconds", CLI_SECONDS, "S", "duration of each of the six parts, from 0.1 to 30 (default 2)"}, END};
 
 static const struct cli_option VOLUME_SET[] = {
+    {0, "quota", CLI_TEXT, "SIZE|none", "limit the size of the current files, such as 500G"},
     {0, "history", CLI_TEXT, "TIME",
      "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
     {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full"},
@@ -146,6 +147,7 @@ static const struct cli_option VOLUME_CREATE[] = {
      "2 (default): no file limit, hard links; 1: at most 500,000 inodes, no hard links"},
     {0, "if-missing", CLI_FLAG, NULL, "succeed if the volume already exists"},
     {0, "voters", CLI_NUMBER, "N", "number of replicas; must be odd (default 3)"},
+    {0, "quota", CLI_TEXT, "SIZE", "limit the size of the current files, such as 500G"},
     {0, "history", CLI_TEXT, "TIME",
      "keep earlier versions for this long, such as 12h or 30d; \"default\": each node's setting"},
     {0, "free-history", CLI_TEXT, "on|off", "free the oldest history when the voters are full (default on)"},

@@ -121,6 +121,13 @@ static enum csi_status read_option_pair(struct csi_call *call, const Csi__Pair *
 static enum csi_status read_pair(struct csi_call *call, const Csi__Pair *pair, bool is_class,
                                  struct csi_attributes *attributes)
 {
+    if (is_class && strcmp(pair->key, CSI_ATTRIBUTES_QUOTA) == 0) {
+        if (strcmp(pair->value, "true") == 0 || strcmp(pair->value, "false") == 0)
+            return CSI_OK;
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT,
+                             "the parameter quota must be true or false, not \"%.200s\"", pair->value);
+    }
+
     for (size_t i = 0; i < sizeof ATTRIBUTES / sizeof ATTRIBUTES[0]; i++) {
         const struct attribute *attribute = &ATTRIBUTES[i];
         if (strcmp(attribute->key, pair->key) != 0)

@@ -8,6 +8,7 @@
 #include "tools/csi/call.h"
 
 #define CSI_ATTRIBUTES_VOLUME "volume"
+#define CSI_ATTRIBUTES_QUOTA  "quota" /* Only a StorageClass has it, because it does not concern mounts. */
 
 struct csi_attributes {
     char volume[GOSSIP_VOLUME_NAME_MAX + 1];

@@ -4,6 +4,7 @@
 #include "platform/process/log.h"
 #include "remora/remora.h"
 #include "replica/merkle.h"
+#include "replica/quota.h"
 #include "tools/csi/attributes.h"
 
 #include <stdio.h>
@@ -42,6 +43,32 @@ static enum csi_status check_accesses(struct csi_call *call, Csi__Access *const 
     return status;
 }
 
+static enum csi_status check_range(struct csi_call *call, const Csi__Capacity *range)
+{
+    if (range->required < 0 || range->limit < 0 || (range->limit > 0 && range->limit < range->required))
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the capacity range is empty");
+    return CSI_OK;
+}
+
+/* Kubernetes sends the size of a claim as the lower end of the range. */
+static int64_t size_of(const Csi__Capacity *range)
+{
+    return range->required > 0 ? range->required : range->limit;
+}
+
+static enum csi_status check_quota(struct csi_call *call, int64_t size)
+{
+    if (size < REPLICA_QUOTA_ENTRY_MIN || (uint64_t)size > REPLICA_QUOTA_MAX)
+        return csi_call_fail(call, CSI_OUT_OF_RANGE, "a claim with a quota needs a size from 4Ki to 1Ei");
+    return CSI_OK;
+}
+
+static bool wants_quota(const Csi__CreateRequest *request)
+{
+    const char *value = csi_attributes_find(request->parameters, request->n_parameters, CSI_ATTRIBUTES_QUOTA);
+    return value != NULL && strcmp(value, "true") == 0;
+}
+
 static enum csi_status check_creation(struct csi_call *call, const Csi__CreateRequest *request,
                                       const Csi__Capacity *range)
 {
@@ -51,8 +78,10 @@ static enum csi_status check_creation(struct csi_call *call, const Csi__CreateRe
         return csi_call_fail(
             call, CSI_INVALID_ARGUMENT,
             "a claim cannot have a dataSource; use `remora volume clone` and a PersistentVolume");
-    if (range->required < 0 || range->limit < 0 || (range->limit > 0 && range->limit < range->required))
-        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the capacity range is empty");
+    if (check_range(call, range) != CSI_OK)
+        return CSI_INVALID_ARGUMENT;
+    if (wants_quota(request) && check_quota(call, size_of(range)) != CSI_OK)
+        return CSI_OUT_OF_RANGE;
     if (request->n_parameters > PARAMETERS_MAX)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the StorageClass has more than %d parameters",
                              PARAMETERS_MAX);
@@ -99,7 +128,8 @@ static enum csi_status respond_created(struct csi_call *call, const Csi__CreateR
     volume.attributes = attributes;
     volume.n_attributes = 1 + csi_attributes_default(call, request, attributes + 1);
     for (size_t i = 0; i < request->n_parameters; i++)
-        if (!csi_attributes_is_reserved(request->parameters[i]->key))
+        if (!csi_attributes_is_reserved(request->parameters[i]->key) &&
+            strcmp(request->parameters[i]->key, CSI_ATTRIBUTES_QUOTA) != 0)
             attributes[volume.n_attributes++] = request->parameters[i];
     response.volume = &volume;
     return csi_call_respond(call, &response.base);
@@ -110,17 +140,21 @@ enum csi_status csi_controller_create(struct csi_call *call, const void *message
     static const Csi__Capacity ANY = CSI__CAPACITY__INIT;
     const Csi__CreateRequest *request = message;
     const Csi__Capacity *range = request->capacity != NULL ? request->capacity : &ANY;
-    int64_t capacity = range->required;
+    const bool has_quota = wants_quota(request);
+    int64_t capacity = has_quota ? size_of(range) : range->required;
     char name[GOSSIP_VOLUME_NAME_MAX + 1];
     enum csi_status status = check_creation(call, request, range);
     if (status != CSI_OK)
         return status;
     derive_name(request->name, name);
-    status = csi_call_node(
-        call, "volume.create",
-        FIELDS(field_text("name", name), field_bool("if_missing", true), field_bool("claim", true)));
+    status = csi_call_node(call, "volume.create",
+                           FIELDS(field_text("name", name), field_bool("if_missing", true),
+                                  field_bool("claim", true),
+                                  field_if(has_quota, field_uint("quota", (uint64_t)capacity))));
     if (status != CSI_OK)
         return status;
+    if (has_quota && !cli_value_has(call->answer, "quota"))
+        return csi_call_fail(call, CSI_ALREADY_EXISTS, "the volume %s exists without a quota", name);
     if (prepare_root(call, name, &capacity) != CSI_OK)
         return CSI_UNAVAILABLE; /* After any other status, the provisioner would assume that no volume exists. */
     if (capacity < range->required || (range->limit > 0 && capacity > range->limit))
@@ -143,6 +177,46 @@ enum csi_status csi_controller_delete(struct csi_call *call, const void *message
     if (status == CSI_OK)
         node_log(NODE_LOG_INFO, "csi_deleted", "volume=%s", request->id);
     return status == CSI_NOT_FOUND ? CSI_OK : status;
+}
+
+/* Mounts learn the new quota from their nodes, so the kubelet has nothing to do. */
+enum csi_status csi_controller_expand(struct csi_call *call, const void *message)
+{
+    const Csi__ExpandRequest *request = message;
+    Csi__Expanded response = CSI__EXPANDED__INIT;
+
+    if (request->id[0] == '\0' || request->capacity == NULL)
+        return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the request needs a volume id and a capacity");
+    if (check_range(call, request->capacity) != CSI_OK)
+        return CSI_INVALID_ARGUMENT;
+
+    /* Whoever may edit a claim could otherwise raise the quota that an operator has given to an existing volume. */
+    if (!is_provisioned_name(request->id))
+        return csi_call_fail(
+            call, CSI_NOT_FOUND,
+            "the driver has not created \"%.200s\"; change its quota with `remora volume set`", request->id);
+
+    enum csi_status status = csi_call_node(
+        call, "volume.info", FIELDS(field_text("name", request->id), field_bool("reload", false)));
+    if (status != CSI_OK)
+        return status;
+
+    /* A volume without a quota has any size already. A late or repeated request must not lower a quota. */
+    const int64_t quota = (int64_t)cli_value_number(call->answer, "quota");
+    const int64_t size = size_of(request->capacity);
+    if (quota > 0 && size > quota) {
+        status = check_quota(call, size);
+        if (status == CSI_OK)
+            status =
+                csi_call_node(call, "volume.set",
+                              FIELDS(field_text("name", request->id), field_uint("quota", (uint64_t)size)));
+        if (status != CSI_OK)
+            return status;
+        node_log(NODE_LOG_INFO, "csi_expanded", "volume=%s quota=%lld", request->id, (long long)size);
+    }
+
+    response.capacity = size > quota ? size : quota;
+    return csi_call_respond(call, &response.base);
 }
 
 enum csi_status csi_controller_validate(struct csi_call *call, const void *message)

@@ -6,7 +6,9 @@
 
 enum {
     PLUGIN_HAS_CONTROLLER = 1,
+    PLUGIN_EXPANDS_ONLINE = 1,
     CONTROLLER_CREATES_VOLUMES = 1,
+    CONTROLLER_EXPANDS_VOLUMES = 9,
     MACHINE_REPORTS_USAGE = 2,
     MACHINE_SETS_GROUP = 6
 };
@@ -64,7 +66,6 @@ static enum csi_status probe_node(struct csi_call *call, const void *message)
     return csi_call_respond(call, &response.base);
 }
 
-/* second: 0 if there is only one capability. */
 static enum csi_status list_capabilities(struct csi_call *call, int32_t first, int32_t second)
 {
     Csi__CapabilityKind kinds[] = {CSI__CAPABILITY_KIND__INIT, CSI__CAPABILITY_KIND__INIT};
@@ -75,20 +76,30 @@ static enum csi_status list_capabilities(struct csi_call *call, int32_t first, i
     items[0].kind = &kinds[0];
     items[1].kind = &kinds[1];
     response.items = (Csi__Capability *[]){&items[0], &items[1]};
-    response.n_items = second == 0 ? 1 : 2;
+    response.n_items = 2;
     return csi_call_respond(call, &response.base);
 }
 
 static enum csi_status list_for_plugin(struct csi_call *call, const void *message)
 {
+    Csi__CapabilityKind service = CSI__CAPABILITY_KIND__INIT, expansion = CSI__CAPABILITY_KIND__INIT;
+    Csi__Capability items[] = {CSI__CAPABILITY__INIT, CSI__CAPABILITY__INIT};
+    Csi__Capabilities response = CSI__CAPABILITIES__INIT;
     (void)message;
-    return list_capabilities(call, PLUGIN_HAS_CONTROLLER, 0);
+
+    service.type = PLUGIN_HAS_CONTROLLER;
+    expansion.type = PLUGIN_EXPANDS_ONLINE;
+    items[0].kind = &service;
+    items[1].expansion = &expansion;
+    response.items = (Csi__Capability *[]){&items[0], &items[1]};
+    response.n_items = 2;
+    return csi_call_respond(call, &response.base);
 }
 
 static enum csi_status list_for_controller(struct csi_call *call, const void *message)
 {
     (void)message;
-    return list_capabilities(call, CONTROLLER_CREATES_VOLUMES, 0);
+    return list_capabilities(call, CONTROLLER_CREATES_VOLUMES, CONTROLLER_EXPANDS_VOLUMES);
 }
 
 static enum csi_status list_for_machine(struct csi_call *call, const void *message)
@@ -111,6 +122,7 @@ static const struct method {
     {"/csi.v1.Controller/ControllerGetCapabilities", &csi__empty__descriptor, list_for_controller},
     {"/csi.v1.Controller/CreateVolume", &csi__create_request__descriptor, csi_controller_create},
     {"/csi.v1.Controller/DeleteVolume", &csi__delete_request__descriptor, csi_controller_delete},
+    {"/csi.v1.Controller/ControllerExpandVolume", &csi__expand_request__descriptor, csi_controller_expand},
     {"/csi.v1.Controller/ValidateVolumeCapabilities", &csi__validate_request__descriptor,
      csi_controller_validate},
     {"/csi.v1.Node/NodeGetInfo", &csi__empty__descriptor, describe_machine},

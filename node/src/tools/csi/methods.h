@@ -10,6 +10,7 @@ enum csi_status csi_methods_run(struct csi_call *call, const char *path, const u
 /* The table in methods.c gives the type of each request. */
 enum csi_status csi_controller_create(struct csi_call *call, const void *message);
 enum csi_status csi_controller_delete(struct csi_call *call, const void *message);
+enum csi_status csi_controller_expand(struct csi_call *call, const void *message);
 enum csi_status csi_controller_validate(struct csi_call *call, const void *message);
 enum csi_status csi_publish_volume(struct csi_call *call, const void *message);
 enum csi_status csi_unpublish_volume(struct csi_call *call, const void *message);

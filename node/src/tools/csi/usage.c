@@ -20,6 +20,16 @@ static Csi__Usage make_usage(int32_t unit, uint64_t used, const struct cli_value
     return usage;
 }
 
+static Csi__Usage make_quota_usage(uint64_t quota, uint64_t used)
+{
+    Csi__Usage usage = CSI__USAGE__INIT;
+    usage.unit = UNIT_BYTES;
+    usage.total = (int64_t)quota;
+    usage.used = (int64_t)used;
+    usage.available = used < quota ? (int64_t)(quota - used) : 0;
+    return usage;
+}
+
 static enum csi_status report_mount(struct csi_call *call, const struct cli_value *mount)
 {
     const struct replica_id view = cli_value_id(mount, "view");
@@ -28,13 +38,18 @@ static enum csi_status report_mount(struct csi_call *call, const struct cli_valu
         FIELDS(field_text("name", cli_value_text(mount, "volume")), field_bool("reload", false)));
     const uint64_t size = cli_value_number(call->answer, "size"),
                    count = cli_value_number(call->answer, "inodes");
+    const uint64_t quota = cli_value_number(call->answer, "quota"),
+                   quota_used = cli_value_number(call->answer, "quota_used");
     Csi__Usages response = CSI__USAGES__INIT;
     Csi__Usage bytes, inodes;
     if (status == CSI_OK)
         status = csi_call_node(call, "view.limits", FIELDS(field_id("view", view.bytes)));
     if (status != CSI_OK)
         return status;
-    bytes = make_usage(UNIT_BYTES, size, cli_value_get(call->answer, "bytes"));
+    if (quota > 0)
+        bytes = make_quota_usage(quota, quota_used);
+    else
+        bytes = make_usage(UNIT_BYTES, size, cli_value_get(call->answer, "bytes"));
     inodes = make_usage(UNIT_INODES, count, cli_value_get(call->answer, "inodes"));
     response.items = (Csi__Usage *[]){&bytes, &inodes};
     response.n_items = 2;

@@ -6,6 +6,7 @@
 #include "replica/lean.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
+#include "replica/quota.h"
 #include "replica/tag_store.h"
 
 #include <assert.h>
@@ -73,6 +74,7 @@ void map_apply_count(struct replica_totals *totals, const struct replica_target_
         (add ? hash_add : hash_subtract)(totals->trees.state_hash, &hash);
         totals->trees.inodes += entry->kind == REPLICA_KIND_LINK ? 0 : one;
     }
+    totals->usage += one * replica_quota_of_entry(name, entry);
     if (entry->kind == REPLICA_KIND_LINK)
         return; /* its object counts */
     totals->inodes += one;

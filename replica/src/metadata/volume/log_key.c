@@ -142,6 +142,11 @@ struct replica_log_key replica_log_key_trees(const struct replica_id *volume)
     return key_start(volume, 'T');
 }
 
+struct replica_log_key replica_log_key_usage(const struct replica_id *volume)
+{
+    return key_start(volume, 'U');
+}
+
 struct replica_log_key replica_log_key_rewound(const struct replica_id *volume)
 {
     return key_start(volume, 'r');

@@ -188,6 +188,8 @@ int replica_volume_new(const struct replica_volume_options *options, struct repl
         rv = check_map(volume);
     if (rv == 0 && volume->state.applied_seq > 0)
         rv = lean_load_totals(volume);
+    if (rv == 0 && volume->state.applied_seq > 0)
+        rv = quota_load_usage(volume);
     if (rv != 0) {
         replica_volume_destroy(&volume);
         return rv;
@@ -211,6 +213,7 @@ void replica_volume_destroy(struct replica_volume **volume)
     map_filter_destroy(&(*volume)->imported);
     free((*volume)->job.work);
     free((*volume)->sweep);
+    free((*volume)->count);
     free((*volume)->kept_seqs);
     free(*volume);
     *volume = NULL;

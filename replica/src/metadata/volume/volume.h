@@ -116,6 +116,10 @@ void lean_save_totals(const struct replica_volume *volume, struct replica_kv_bat
 int lean_load_totals(struct replica_volume *volume);
 void lean_end(struct replica_volume *volume, bool has_missed_trees, struct replica_kv_batch *log);
 
+/* quota.c. The usage is stored beside each checkpoint. Errors: CORRUPT, IO, NOMEM. */
+void quota_save_usage(const struct replica_volume *volume, struct replica_kv_batch *log);
+int quota_load_usage(struct replica_volume *volume);
+
 struct replica_volume {
     struct replica_volume_state state;
     struct replica_kv *log;
@@ -127,6 +131,7 @@ struct replica_volume {
     struct replica_vector durable; /* held, as of the last sync */
     struct replica_volume_ended ended;
     uint64_t order_synced; /* places up to this are durable */
+    struct quota_count *count; /* during replica_quota_count; else NULL */
     /* the log was cut, and records before its beginning are left to be removed */
     bool cleaning;
     /* not 0: an image has begun at that place and was not adopted, so the map may hold parts of it */

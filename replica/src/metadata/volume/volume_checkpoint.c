@@ -48,6 +48,7 @@ int replica_volume_checkpoint_write(struct replica_volume *volume, struct replic
     volume->mark.taken = false;
     REPLICA_RECORD_PUT(log, key.bytes, key.size, code_mark, &volume->mark);
     lean_save_totals(volume, log);
+    quota_save_usage(volume, log);
     volume->state.checkpoint_seq = volume->mark.seq;
     volume->checkpoint = volume->mark.applied;
     volume->checkpoint_totals = volume->mark.totals;

@@ -13,6 +13,7 @@
 #include "volume/quorum/quorum_limits.h"
 #include "volume/quorum/quorum_purge.h"
 #include "volume/quorum/voter/quorum_origin.h"
+#include "volume/quorum/voter/quorum_quota.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -199,6 +200,7 @@ void quorum_prepare_close(struct prepare *prepare)
 {
     replica_closure_close(&prepare->closure);
     free(prepare->limit);
+    free(prepare->quota);
 }
 
 static struct prepare *find_prepare(struct attached_voting *voting, const struct replica_id *commit)
@@ -229,7 +231,7 @@ const struct prepare *quorum_prepare_find_unaccepted(struct attached_voting *vot
 bool quorum_prepare_is_scanning(struct attached_voting *voting, const struct replica_id *commit)
 {
     const struct prepare *prepare = find_prepare(voting, commit);
-    return prepare != NULL && !prepare->done && !voting->is_checking &&
+    return prepare != NULL && !prepare->done && !voting->is_checking && prepare->quota == NULL &&
            (replica_closure_is_scanning(&prepare->closure) ||
             (prepare->limit != NULL && replica_closure_is_filled(&prepare->closure) &&
              prepare->closure.list != NULL));
@@ -280,6 +282,7 @@ void quorum_prepare_take(struct attached_voting *voting, const struct replica_id
         return;
     *ret_closure = prepare->closure;
     free(prepare->limit);
+    free(prepare->quota);
     *prepare = voting->prepares[--voting->prepares_n];
 }
 
@@ -405,7 +408,22 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
 {
     int rv;
     assert(!prepare->done);
-    rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin, update);
+    rv = quorum_quota_continue(quorum, attached, volume, prepare, update);
+    if (rv == REPLICA_E_BUSY) {
+        prepare->report_at_ms =
+            time.now_ms + REPORT_MS; /* It goes on sooner, when a commit has been applied. */
+        return 0;
+    }
+    if (rv == REPLICA_E_QUOTA) {
+        const int code = quorum_quota_refusal(quorum, &prepare->writer);
+        answer_prepare(attached, volume, prepare,
+                       (struct verdict){.verdict = QUORUM_VERDICT_REFUSED, .code = code}, time, update);
+        prepare->done = true;
+        return 0;
+    }
+    if (rv == 0)
+        rv = quorum_prepare_scan(quorum, attached, &prepare->closure, &prepare->writer, &prepare->origin,
+                                 update);
     if (rv == 0 && touches_forbidden(prepare))
         rv = REPLICA_E_READONLY;
     if (rv == 0)
@@ -541,6 +559,8 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
             rv = add_prepare(voting, delta, asked->record, asked->record_n, &prepare);
         if (rv == 0)
             rv = start_limit_check(attached, volume, prepare);
+        if (rv == 0)
+            rv = quorum_quota_begin(attached, volume, asked, prepare);
     } else {
         prepare->writer = delta->node; /* it may have become another store */
         quorum_lease_renew(quorum, voting, &delta->commit, &delta->node, update);

@@ -48,6 +48,7 @@ struct prepare {
     uint64_t reported; /* … of which the writer was told last */
     bool no_space;     /* something of it does not fit here; until a piece comes in again */
     struct replica_limit_check *limit; /* NULL: within the limits */
+    struct quota_wait *quota;          /* quorum_quota.c; NULL: within the quota */
     enum commit_role role;
     bool has_stamp;
     bool may_purge; /* It is a plain commit, and its writer has a voter's credential. */

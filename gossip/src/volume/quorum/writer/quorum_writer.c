@@ -30,6 +30,7 @@
 #include "replica/view_leftover.h"
 #include "replica/view_unfinished.h"
 #include "volume/quorum/quorum_progress.h"
+#include "volume/quorum/writer/quorum_writer_quota.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -173,6 +174,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
         commit->callers_n = commit->later_n;
         commit->later_n = 0;
         commit->message = commit->later_message;
+        commit->is_freeing = false;
         replica_buffer_close(&commit->conditions);
         commit->conditions = commit->later_conditions;
         replica_buffer_init(&commit->later_conditions);
@@ -287,8 +289,15 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->is_background = cause == REPLICA_COMMIT_TIMER || cause == REPLICA_COMMIT_END;
     if (event->ops != NULL)
         rv = quorum_writer_given_freeze(quorum, commit, view, &id, event->ops, update);
+    else if (commit->is_freeing)
+        rv = quorum_writer_quota_freeze(commit, view, &id, update);
     else
         rv = replica_view_unfinished_freeze(view, cause, &id, commit->time_ms, &update->log);
+    if (rv == REPLICA_E_NOTFOUND && commit->is_freeing) {
+        quorum_writer_quota_answer(quorum, commit, update);
+        commit->again = update->again = true; /* Later callers may be waiting. */
+        return 0;
+    }
     if (rv == REPLICA_E_NOTFOUND) {
         quorum_writer_end_answer(quorum, commit, update);
         remove_commit(quorum, commit);
@@ -302,6 +311,9 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->progress_at_ms = event->time.now_ms;
     quorum_writer_set_retry(quorum, commit, event->time, update);
     update->again = true; /* the freeze must be applied before the overlay is read */
+
+    if (commit->is_freeing)
+        return 0;
 
     rv = quorum_writer_leftover_begin(commit, view);
     if (rv != 0 || event->ops != NULL)

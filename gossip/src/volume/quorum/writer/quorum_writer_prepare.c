@@ -6,6 +6,7 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_purge.h"
+#include "volume/quorum/writer/quorum_writer_quota.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -220,6 +221,8 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
     char reason[REASON_MAX];
     if (rv != REPLICA_E_REFUSED)
         return rv;
+    if (code == REPLICA_E_QUOTA)
+        return quorum_writer_quota_refuse(quorum, commit, update);
     if (code == REPLICA_E_NOSPACE && commit->upload.failure != NULL)
         return quorum_writer_upload_fail(quorum, commit, code, "the voters have no space for the data",
                                          update);

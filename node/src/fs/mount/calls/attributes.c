@@ -39,6 +39,8 @@ int mount_attributes_errno(int code)
         return node_descriptors_are_left() ? ENOSPC : ENFILE;
     case REPLICA_E_LIMIT:
         return ENOSPC;
+    case REPLICA_E_QUOTA:
+        return EDQUOT;
     case REPLICA_E_TOOBIG:
         return EFBIG;
     case REPLICA_E_INVALID:

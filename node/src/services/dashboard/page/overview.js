@@ -1,11 +1,11 @@
 // All at one glance: what moves, the volumes, the nodes.
-import { each, h, mark, say, sayMarked, table } from "./dom.js";
-import { alive as aliveOf, lack } from "./health.js";
-import { call } from "./node.js";
-import { ago, bytes, count, encode, shown } from "./text.js";
-import { chart } from "./chart.js";
-import { field } from "./nodes.js";
-import { arrivals } from "./transfers.js";
+import {chart} from "./chart.js";
+import {each, h, mark, say, sayMarked, table} from "./dom.js";
+import {alive as aliveOf, lack} from "./health.js";
+import {call} from "./node.js";
+import {field} from "./nodes.js";
+import {ago, bytes, count, encode, quotaText, shown} from "./text.js";
+import {arrivals} from "./transfers.js";
 
 const ASKED_AGAIN_MS = 60000; // of volumes that this node does not follow
 
@@ -102,7 +102,7 @@ function volumeTable(store) {
           const cells = row.children;
           say(/** @type {Node} */ (cells[0].firstChild), volume.name);
           say(cells[1], figures.files === null ? "" : count(figures.files));
-          say(cells[2], figures.size === null ? "" : bytes(figures.size));
+          say(cells[2], figures.size === null ? "" : `${bytes(figures.size)}${quotaText(figures)}`);
           say(cells[3], last ? ago(last, store.now()) : figures.files === null ? "" : "never");
           say(cells[4], lagText(volume));
           say(cells[5], votersText(volume));

@@ -12,6 +12,15 @@ export function bytes(n) {
   return `${unit === 0 || n >= 100 ? Math.round(n) : n.toFixed(n >= 10 ? 1 : 2)} ${UNITS[unit]}`;
 }
 
+/** What follows the size of a volume; "" without a quota. @param {any} volume of cluster.status or volume.info */
+export function quotaText(volume)
+{
+    if (!volume.quota)
+        return "";
+    return ` (${Math.floor((100 * volume.quota_used) / volume.quota)}% of its quota of ${
+        bytes(volume.quota)})`;
+}
+
 /** Bytes a second; nothing for none. @param {number} n */
 export function rate(n) {
   return n > 0 ? `${bytes(n)}/s` : "";

@@ -4,7 +4,7 @@ import { each, h, say, sayMarked, table } from "./dom.js";
 import { file } from "./file.js";
 import { alive, lack, statusOf } from "./health.js";
 import { call } from "./node.js";
-import { ago, bytes, count, encode, plural, shown, time } from "./text.js";
+import {ago, bytes, count, encode, plural, quotaText, shown, time} from "./text.js";
 
 const PAGE = 500; // entries that are asked for at once: they come in an instant, and fill any screen
 const AGAIN_MS = 2000; // between two looks at a directory that changes all the time
@@ -50,7 +50,9 @@ export function head(store, name, current) {
       bucket.update(volume.bucket);
       const last = volume.last_commit_ms ? `, last commit ${ago(volume.last_commit_ms, store.now())}` : "";
       const voters = `${alive(volume.voters)} of ${plural(volume.voters.length, "voter")} alive${lack(volume) === "stopped" ? ": showing this node's local state" : ""}`;
-      say(facts, volume.files === null ? voters : `${plural(volume.files, "file")}, ${bytes(volume.size)}${last}, ${voters}`);
+      say(facts, volume.files === null ? voters
+                                       : `${plural(volume.files, "file")}, ${bytes(volume.size)}${
+                                             quotaText(volume)}${last}, ${voters}`);
     },
   };
 }

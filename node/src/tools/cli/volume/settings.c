@@ -3,6 +3,7 @@
 
 #include "platform/process/quantity.h"
 #include "replica/plural.h"
+#include "replica/quota.h"
 #include "tools/cli/output/format.h"
 
 #include <stdio.h>
@@ -38,6 +39,24 @@ static int parse_switches(const struct cli *cli, struct cli_settings *settings)
     return 0;
 }
 
+static int parse_quota(const struct cli *cli, struct cli_settings *settings)
+{
+    const char *text = cli_text(cli, "quota");
+    if (text == NULL)
+        return 0;
+
+    /* Other tools take 0 for "no quota" or for "no writes", so it is refused. */
+    if (strcmp(text, "none") != 0 &&
+        (node_quantity_parse_size(text, &settings->quota) != 0 || settings->quota < REPLICA_QUOTA_ENTRY_MIN ||
+         settings->quota > REPLICA_QUOTA_MAX))
+        return cli_fail(CLI_REFUSED, "--quota must be a size from 4K to 1024P, such as 500G, or \"none\"");
+
+    settings->has_quota = true;
+    settings->feature = "quotas";
+    settings->params[CLI_SETTINGS_SWITCHES + 1] = field_uint("quota", settings->quota);
+    return 0;
+}
+
 int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
 {
     const char *history = cli_text(cli, "history");
@@ -50,13 +69,13 @@ int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
         return cli_fail(CLI_REFUSED,
                         "--history must be a duration of at most %d days, such as 12h or 30d, or \"default\"",
                         HISTORY_DAYS_MAX);
-    if (parse_switches(cli, &settings) != 0)
+    if (parse_switches(cli, &settings) != 0 || parse_quota(cli, &settings) != 0)
         return CLI_REFUSED;
     if (settings.has_history)
         settings.params[CLI_SETTINGS_SWITCHES] = settings.is_history_default
                                                      ? field_text("history_ms", "default")
                                                      : field_uint("history_ms", settings.history_ms);
-    settings.params[CLI_SETTINGS_SWITCHES + 1].is_end = true;
+    settings.params[CLI_SETTINGS_SWITCHES + 2].is_end = true;
     *ret_settings = settings;
     return 0;
 }
@@ -107,6 +126,10 @@ void cli_settings_tell(const struct cli *cli, const char *volume, const struct c
     else if (settings->has_history)
         cli_say(cli, "volume %s now keeps history for %llu %s%s", volume, (unsigned long long)count,
                 UNITS[unit].word, replica_plural(count, "", "s"));
+    if (settings->has_quota && settings->quota == 0)
+        cli_say(cli, "volume %s now has no quota", volume);
+    else if (settings->has_quota)
+        cli_say(cli, "volume %s now has a quota of %s", volume, CLI_SIZE(settings->quota));
     for (size_t i = 0; i < CLI_SETTINGS_SWITCHES; i++)
         if (settings->switches[i].is_given)
             cli_say(cli, "%s is now %s for volume %s", SWITCHES[i].label,

@@ -9,10 +9,13 @@
 struct cli_settings {
     bool has_history, is_history_default;
     uint64_t history_ms;
+    bool has_quota;
+    uint64_t quota; /* 0: none */
     struct {
         bool is_given, is_on;
     } switches[CLI_SETTINGS_SWITCHES];
-    struct field params[CLI_SETTINGS_SWITCHES + 2]; /* The switches and the history, as a list of fields. */
+    struct field
+        params[CLI_SETTINGS_SWITCHES + 3]; /* The switches, the history and the quota, as a list of fields. */
     const char *feature; /* that the node needs for these settings; NULL: no setting was given */
 };
 

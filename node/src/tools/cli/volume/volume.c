@@ -66,7 +66,7 @@ int cli_verb_volume_set(struct cli *cli)
         code = cli_origin_parse(cli, &origin);
     if (code == 0 && settings.feature == NULL && !origin.is_given)
         code = cli_fail(CLI_REFUSED,
-                        "no setting was given; use --history, --free-history, "
+                        "no setting was given; use --quota, --history, --free-history, "
                         "--require-encryption, --audit, --shared-tags, --refresh, --trust or --distrust");
     if (code == 0)
         code = cli_settings_check_node(cli, &settings);
@@ -146,6 +146,14 @@ static uint64_t count_directories(const struct cli_value *map)
     return cli_value_number(map, "inodes") - cli_value_number(map, "files");
 }
 
+static void print_quota(const struct cli_value *info)
+{
+    if (!cli_value_has(info, "quota"))
+        return;
+    printf("quota         %s, of which %s is used\n", CLI_SIZE(cli_value_number(info, "quota")),
+           CLI_SIZE(cli_value_number(info, "quota_used")));
+}
+
 static void print_info(const struct cli *cli, const struct cli_value *info)
 {
     (void)cli;
@@ -158,6 +166,7 @@ static void print_info(const struct cli *cli, const struct cli_value *info)
     cli_print_names(info, "next_voters", ", changing to ", ",");
     printf("\n");
     print_bytes("size", cli_value_number(info, "size"));
+    print_quota(info);
     printf("files         %llu\ndirectories   %llu\n", cli_value_number(info, "files"),
            (unsigned long long)count_directories(info));
     print_bytes("history", cli_value_number(info, "history_size"));

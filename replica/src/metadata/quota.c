@@ -1,0 +1,117 @@
+/* The first pass of a check reads nothing, and takes every op for a new entry. Only if that does not fit, a second pass
+ * reads what each op replaces. */
+#include "replica/quota.h"
+
+#include "replica/error.h"
+#include "replica/mutant.h"
+#include "replica/number.h"
+#include "replica/tag.h"
+
+#include <assert.h>
+
+uint64_t replica_quota_of_entry(const struct replica_target_name *name, const struct replica_entry *entry)
+{
+    const bool is_root = name->target == REPLICA_TARGET_PATH && name->path.size == 0;
+    if (is_root || replica_tag_is_target(name))
+        return 0;
+    return replica_quota_of_size(entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
+}
+
+int replica_quota_of_target(const struct replica_map *map, const struct replica_target_name *name,
+                            uint64_t apply_seq, uint64_t *ret_usage)
+{
+    struct replica_version version = {0};
+
+    int rv = replica_map_get(map, name, apply_seq, &version);
+    if (rv == 0 && !version.tombstone) {
+        *ret_usage = replica_quota_of_entry(name, &version.entry);
+    } else if (rv == 0 || rv == REPLICA_E_NOTFOUND) {
+        *ret_usage = 0;
+        rv = 0;
+    }
+
+    replica_version_close(&version);
+    return rv;
+}
+
+uint64_t replica_quota_usage(const struct replica_volume *volume)
+{
+    const struct replica_totals *totals = &replica_volume_state(volume)->totals;
+    return replica_min(totals->is_uncounted ? totals->bytes : totals->usage, REPLICA_QUOTA_MAX);
+}
+
+static int add_op(struct replica_quota_check *check, const struct replica_volume *volume,
+                  const struct replica_op *op, size_t *reads)
+{
+    const struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
+    const uint64_t written = op->tombstone ? 0 : replica_quota_of_entry(&name, &op->entry);
+    uint64_t replaced = 0;
+
+    if (check->is_exact) {
+        const int rv = replica_quota_of_target(replica_volume_map(volume), &name, check->seq, &replaced);
+        *reads += 1;
+        if (rv != 0)
+            return rv;
+    }
+
+    /* The list comes from a peer, and its sizes may add up to anything. */
+    if (written > REPLICA_QUOTA_MAX || replaced > REPLICA_QUOTA_MAX ||
+        __builtin_add_overflow(check->growth, (int64_t)written - (int64_t)replaced, &check->growth))
+        return REPLICA_E_MALFORMED;
+    return 0;
+}
+
+/* Returns AGAIN until it has reached the end of the list. */
+static int add_ops(struct replica_quota_check *check, const struct replica_volume *volume,
+                   const uint8_t *list, size_t n, size_t max, size_t *reads)
+{
+    struct replica_pack_reader reader;
+    assert(check->offset <= n); /* It is the list of the earlier calls. */
+
+    replica_pack_reader_init(&reader, list, n);
+    reader.offset = check->offset;
+    for (size_t i = 0; i < max && reader.offset < n; i++) {
+        struct replica_op op;
+        int rv = replica_op_read(&reader, &op);
+        if (rv == 0)
+            rv = add_op(check, volume, &op, reads);
+        if (rv != 0)
+            return rv;
+    }
+
+    check->offset = reader.offset;
+    return check->offset < n ? REPLICA_E_AGAIN : 0;
+}
+
+static bool fits(uint64_t usage, int64_t growth, uint64_t quota)
+{
+    /* A quota can be lowered, and concurrent commits can overshoot it. Users must still be able to get back under it. */
+    if (growth <= 0)
+        return !REPLICA_MUTANT(QUOTA_REFUSES_SHRINKING) || usage <= quota;
+    return usage <= quota && (uint64_t)growth <= quota - usage;
+}
+
+int replica_quota_check(struct replica_quota_check *check, const struct replica_volume *volume,
+                        uint64_t quota, bool is_current, const uint8_t *list, size_t n, size_t max,
+                        size_t *reads)
+{
+    assert(quota > 0);
+
+    const int rv = add_ops(check, volume, list, n, max, reads);
+    if (rv != 0)
+        return rv;
+    if (check->is_exact)
+        return fits(check->usage, check->growth, quota) ? 0 : REPLICA_E_QUOTA;
+
+    /* A list that only removes passes in any state, so it need not wait for earlier commits. */
+    if (check->growth > 0 && !is_current)
+        return REPLICA_E_BUSY;
+
+    const uint64_t usage = replica_quota_usage(volume);
+    if (fits(usage, check->growth, quota))
+        return 0;
+
+    *check = (struct replica_quota_check){
+        .is_exact = true, .seq = replica_volume_state(volume)->applied_seq, .usage = usage};
+    return REPLICA_E_AGAIN;
+}

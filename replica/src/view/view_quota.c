@@ -1,0 +1,137 @@
+/* What a view's changes add to the usage of its volume. */
+#include "replica/view_quota.h"
+
+#include "replica/error.h"
+#include "replica/quota.h"
+#include "view/view.h"
+
+#include <assert.h>
+
+void replica_view_quota_set_hook(struct replica_views *views, struct replica_view_quota_hook *hook)
+{
+    views->quota_hook = hook;
+}
+
+/* Returns the replica, or NULL if no quota applies. A read-only view commits nothing, even if it takes changes. */
+static const struct replica_volume *find_quota(const struct replica_view *view, uint64_t *ret_quota)
+{
+    const struct replica_views *views = view->views;
+    struct replica_limits limits;
+
+    if (views->find_limits == NULL || (view->info.options.flags & REPLICA_VIEW_READ_ONLY) != 0)
+        return NULL;
+
+    const struct replica_volume *volume =
+        views->find_limits(views->limits_context, &view->info.options.volume, &limits);
+    if (volume == NULL || limits.quota == 0 || replica_volume_state(volume)->map_lost)
+        return NULL;
+
+    *ret_quota = limits.quota;
+    return volume;
+}
+
+bool replica_view_quota_find(const struct replica_view *view, struct replica_view_quota *ret_quota)
+{
+    uint64_t quota;
+    const struct replica_volume *volume = find_quota(view, &quota);
+    if (volume == NULL)
+        return false;
+
+    *ret_quota =
+        (struct replica_view_quota){.quota = quota,
+                                    .usage = replica_quota_usage(volume),
+                                    .changes = view->limit.changes + view->generation + view->undone +
+                                               replica_volume_state(volume)->applied_seq};
+    return true;
+}
+
+static uint64_t measure(const struct replica_view *view, const struct replica_entry *entry)
+{
+    struct replica_view_quota_hook *hook = view->views->quota_hook;
+
+    if (entry->kind != REPLICA_KIND_FILE)
+        return 0;
+    return entry->blob.kind == REPLICA_BLOB_DRAFT ? hook->measure(hook, entry->blob.draft) : entry->size;
+}
+
+int view_quota_admit(struct replica_view *view, const struct replica_entry *entry,
+                     const struct replica_entry *replaced)
+{
+    struct replica_view_quota_hook *hook = view->views->quota_hook;
+    uint64_t quota;
+
+    if (hook == NULL || view->limit.is_waived || find_quota(view, &quota) == NULL)
+        return 0;
+
+    const uint64_t after = replica_quota_of_size(measure(view, entry));
+    const uint64_t before = replaced == NULL ? 0 : replica_quota_of_size(measure(view, replaced));
+    return after > before ? hook->admit(hook, view, after - before) : 0;
+}
+
+/* Counting */
+
+struct counting {
+    struct replica_view *view;
+    const struct replica_volume *volume;
+    bool has_base; /* The records are compared with the applied state. Otherwise only they count. */
+    int64_t usage;
+};
+
+/* The scan is at a key of the generations' index. A target counts where the scan meets its newest record. */
+static int count_record(struct counting *counting, const struct replica_scan *scan)
+{
+    const struct replica_view *view = counting->view;
+    const uint64_t generation = replica_u64_decode(scan->rest);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct view_record record = {0};
+    struct map_key overlay;
+    uint64_t before = 0;
+
+    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &name);
+    if (rv != 0)
+        return rv;
+
+    view_record_key(view, &name, &overlay);
+    rv = view_record_newest(view, &overlay, generation - 1, view->generation, &record);
+    const bool is_newest = rv == 0 && record.generation == generation;
+
+    if (is_newest && counting->has_base)
+        rv = replica_quota_of_target(replica_volume_map(counting->volume), &name,
+                                     replica_volume_state(counting->volume)->applied_seq, &before);
+    if (is_newest && !record.tombstone) {
+        record.entry.size = measure(view, &record.entry);
+        counting->usage += (int64_t)replica_quota_of_entry(&name, &record.entry);
+    }
+    counting->usage -= (int64_t)before;
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged, so nobody sees it yet. */
+}
+
+int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
+{
+    uint64_t quota;
+    struct counting counting = {.view = view, .volume = find_quota(view, &quota)};
+    struct map_key first;
+    assert(counting.volume != NULL);
+    assert(view->views->quota_hook != NULL);
+
+    /* Only the commit finds out what a graft moves or removes. The program of a private view may add files before it
+     * removes others in the same commit. In both cases, the view's own files are all that is certain to count. */
+    const uint64_t pending = view_limit_first_pending(view, counting.volume);
+    counting.has_base = (view->info.options.flags & REPLICA_VIEW_PRIVATE) == 0 &&
+                        view_graft_first(view, pending, UINT64_MAX, NULL) == NULL;
+    if (counting.has_base)
+        counting.usage = (int64_t)replica_quota_usage(counting.volume);
+
+    view_index_generation_key(view, pending, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generation)
+        scan.rv = count_record(&counting, &scan);
+
+    const int rv = replica_scan_end(&scan);
+    if (rv == 0) /* The usage of uncounted totals is too low, so removals can exceed it. */
+        *ret_usage = counting.usage > 0 ? (uint64_t)counting.usage : 0;
+    return rv;
+}

@@ -1,0 +1,173 @@
+"""Quotas, as users and operators meet them. tests/sim/test_world_quota.c has the voters' rules."""
+import contextlib
+import errno
+import os
+import unittest
+
+import metrics
+import remora
+from file_calls import read, write
+from mounting import FUSE, mounted
+from quotas import ENTRY, FULL, KIB, MIB, info, names, write_until_refused
+from releases import PREVIOUS, needs_previous, restart
+from remora import wait_for
+
+
+class Commands(unittest.TestCase):
+    def test_a_quota_is_set_shown_and_enforced(self):
+        port = remora.free_ports(1)[0]
+        with remora.Alone("--metrics", f"127.0.0.1:{port}") as node:
+            for bad in "0", "1K", "much", "2000P":
+                self.assertIn(b"--quota must be", node.cli("volume", "create", "v", "--quota", bad, check=None).stderr)
+            node.cli("volume", "create", "v", "--quota", "1M")
+            node.cli("put", "v", "-", "/dir/small", input=b"x")
+            node.cli("put", "v", "-", "/large", input=os.urandom(MIB - 2 * ENTRY))
+            self.assertIn(b"quota         1.0 MiB, of which 1.0 MiB is used\n", node.cli("volume", "info", "v").stdout)
+
+            for command in ("put", "v", "-", "/more"), ("cp", "v", "/dir/small", "/copy"):
+                self.assertIn(b"`remora volume set v --quota SIZE`", node.cli(*command, input=b"x", check=FULL).stderr)
+            node.cli("mv", "v", "/large", "/moved")
+            node.cli("tag", "v", "full")
+
+            node.kill()
+            node.start().wait_cluster()
+            self.assertEqual([info(node)[key] for key in ("quota", "quota_used")], [MIB, MIB])
+            page = metrics.parse(metrics.get(port)[1])
+            self.assertEqual([page[f'remora_volume_{name}_bytes{{volume="v"}}'] for name in ("quota", "quota_used")], [MIB, MIB])
+
+            node.cli("volume", "set", "v", "--quota", "none")
+            node.cli("put", "v", "-", "/more", input=b"x")
+            self.assertEqual([info(node)[key] for key in ("quota", "quota_used")], [None, None])
+
+    def test_a_program_may_add_before_it_removes(self):
+        with remora.Alone() as node, node.api() as api:
+            node.cli("volume", "create", "v", "--quota", "64K")
+            node.cli("put", "v", "-", "/old", input=bytes(64 * KIB))
+            view = api.view("v")
+            api.write(view, "new", bytes(64 * KIB))
+            for refused in (lambda: api.commit(view), lambda: api.write(view, "more", b"x")):
+                with self.assertRaisesRegex(remora.ApiError, "NOSPACE.*quota"):
+                    refused()
+            api.call("fs.remove", view=view, path="old")
+            api.commit(view)
+            self.assertEqual(names(node), ["new"])
+
+    @needs_previous
+    def test_a_volume_of_the_previous_release_is_counted(self):
+        with remora.Alone() as node:
+            current = node.program
+            restart(node, PREVIOUS)
+            node.cli("volume", "create", "v")
+            node.cli("put", "v", "-", "/dir/small", input=b"x")
+            restart(node, current)
+            node.cli("put", "v", "-", "/large", input=bytes(MIB))
+            restart(node, PREVIOUS)  # Without a quota, a rollback works.
+            node.cli("put", "v", "-", "/dir/other", input=b"x")
+            restart(node, current)
+            node.cli("volume", "set", "v", "--quota", "2M")
+            wait_for("the volume is counted", lambda: info(node)["quota_used"] == MIB + 3 * ENTRY)
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse")
+class Mounts(remora.AloneTest):
+    def setUp(self):
+        super().setUp()
+        self.node.cli("volume", "create", "v", "--quota", "2M")
+
+    def assert_refused(self, call, *arguments):
+        with self.assertRaises(OSError) as caught:
+            call(*arguments)
+        self.assertEqual(caught.exception.errno, errno.EDQUOT)
+
+    def test_each_kind_of_growth_is_refused_at_its_call(self):
+        for options in ("--commit", "manual"), ("--shared",):
+            with self.subTest(options), mounted(self.node, "v", *options, name=options[-1].strip("-")) as top:
+                def free():
+                    figures = os.statvfs(top)
+                    self.assertEqual(figures.f_blocks * figures.f_frsize, 2 * MIB)
+                    return figures.f_bavail * figures.f_frsize
+
+                self.assertEqual(write_until_refused(f"{top}/a"), (errno.EDQUOT, 2 * MIB))
+                wait_for("df shows a full volume", lambda: free() == 0)
+                self.assert_refused(write, f"{top}/b", b"")
+                self.assert_refused(os.mkdir, f"{top}/b")
+                self.assert_refused(os.symlink, "a", f"{top}/b")
+                self.assert_refused(os.link, f"{top}/a", f"{top}/b")
+                self.assert_refused(os.truncate, f"{top}/a", 2 * MIB + 1)
+                with open(f"{top}/a", "ab", buffering=0) as file:
+                    self.assert_refused(file.write, b"x")
+                    self.assert_refused(os.posix_fallocate, file.fileno(), 2 * MIB, 1)
+
+                # All that was accepted can be committed, and what does not grow the volume goes on.
+                self.node.cli("commit", top)
+                write(f"{top}/a", os.urandom(2 * MIB))
+                os.rename(f"{top}/a", f"{top}/b")
+                os.truncate(f"{top}/b", MIB)
+                self.assertEqual(write_until_refused(f"{top}/c"), (errno.EDQUOT, MIB))
+                self.node.cli("commit", top)
+
+                for name in "bc":
+                    os.remove(f"{top}/{name}")
+                self.node.cli("commit", top)
+                wait_for("df shows an empty volume", lambda: free() == 2 * MIB)
+
+    def test_an_open_file_follows_the_quota(self):
+        self.node.cli("volume", "set", "v", "--quota", "none")
+        with mounted(self.node, "v") as top, open(f"{top}/log", "wb", buffering=0) as file:
+            file.write(bytes(MIB))
+            self.node.cli("volume", "set", "v", "--quota", "1M")
+            self.assert_refused(file.write, b"x")
+            self.node.cli("volume", "set", "v", "--quota", "2M")
+            file.write(bytes(MIB))
+            self.assert_refused(file.write, b"x")
+
+    def test_refused_files_are_kept_and_do_not_block_removals(self):
+        for name in "old", "older":
+            self.node.cli("put", "v", "-", f"/{name}", input=bytes(ENTRY))
+        data = os.urandom(MIB + 3 * ENTRY)
+        with mounted(self.node, "v", "--commit", "manual") as top:
+            write(f"{top}/late", data)
+            self.node.cli("put", "v", "-", "/rival", input=bytes(MIB))
+            self.assertIn(b"the drafts are kept", self.node.cli("commit", top, check=FULL).stderr)
+
+            os.remove(f"{top}/older")
+            self.assertIn(b"only the removals were committed", self.node.cli("commit", top, check=FULL).stderr)
+            self.assertEqual(names(self.node), ["old", "rival"])
+            self.assertEqual(read(f"{top}/late"), data)
+
+            self.node.cli("rm", "v", "/rival")
+            self.node.cli("commit", top)
+            self.assertEqual(self.node.cli("cat", "v", "/late").stdout, data)
+
+    def test_a_shared_mount_frees_space_beside_a_refused_file(self):
+        self.node.cli("put", "v", "-", "/old", input=bytes(ENTRY))
+        with mounted(self.node, "v", "--shared") as top, open(f"{top}/late", "wb", buffering=0) as file:
+            file.write(bytes(MIB + 3 * ENTRY))
+            self.node.cli("put", "v", "-", "/rival", input=bytes(MIB))
+            self.assert_refused(os.fsync, file)
+            for name in "old", "rival":
+                os.remove(f"{top}/{name}")
+        self.assertEqual(info(self.node)["quota_used"], MIB + 3 * ENTRY)
+
+    def test_the_next_mount_frees_space_beside_refused_leftovers(self):
+        for volume, options in ("plain", ()), ("shared", ("--shared",)):
+            self.node.cli("volume", "create", volume, "--quota", "2M")
+            self.node.cli("put", volume, "-", "/old", input=b"x")
+            with self.subTest(volume), mounted(self.node, volume, *options, name=volume) as top:
+                os.mkdir(f"{top}/run")
+                with self.assertRaises(OSError) if options else contextlib.nullcontext(), open(f"{top}/run/late", "wb", buffering=0) as file:
+                    file.write(bytes(MIB))
+                    self.node.cli("volume", "set", volume, "--quota", "4K")
+                self.assertIn(b"quota", self.node.cli("umount", top, check=None).stderr)
+
+                self.node.cli("mount", volume, top, *options)
+                os.remove(f"{top}/old")
+                wait_for("the removal is published", lambda: "old" not in names(self.node, volume))
+
+                self.node.cli("volume", "set", volume, "--quota", "2M")
+                self.node.cli("commit", top)
+                self.assertEqual(info(self.node, volume)["size"], MIB)
+
+
+if __name__ == "__main__":
+    unittest.main()

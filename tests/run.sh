@@ -212,7 +212,7 @@ run_part() {
         export REMORA_PORTABLE="$PWD/build/portable-files"
         rm -rf "$REMORA_PORTABLE"
         sh node/portable/build.sh "$REMORA_PORTABLE"
-        sh tests/systems/run.sh test_portable.py test_new_user.py test_slurm.py test_service.py >>$log
+        sh tests/systems/run.sh test_portable.py test_new_user.py test_slurm.py test_service.py test_lifecycle.py >>$log
         REMORA_KERNEL_SUITE=bullseye sh tests/kernel.sh build/release tests/systems/test_portable.py:Archive.test_debian_11_as_an_ordinary_user
         tar -x -f "$REMORA_PORTABLE"/*.tar.gz -C "$REMORA_PORTABLE" --strip-components=1
         REMORA=$REMORA_PORTABLE/bin/remora REMORA_PREVIOUS=$PWD/build/release/node/remora /usr/bin/python3 tests/bench/bench.py cpu-transfer

@@ -1,4 +1,4 @@
-"""`remora up` on a machine that has the commands of two releases."""
+"""`remora up` on a machine that has the commands of two releases. tests/systems/test_lifecycle.py has the service."""
 import pathlib
 import shutil
 import unittest

@@ -18,6 +18,9 @@ void api_task_mark(struct api_call *call, int line)
 /* A task may rely on a replica that it has seen before an await. Only a freed volume loses its replica that soon. */
 static bool has_lost_replica(const struct api_call *call)
 {
+    if (replica_id_is_zero(&call->volume_id)) /* The call is not about a volume. */
+        return false;
+
     return gossip_control_is_freed(gossip_peer_control(api_peer(call)), &call->volume_id) &&
            api_call_replica(call) == NULL;
 }

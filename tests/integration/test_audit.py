@@ -105,7 +105,9 @@ class Routes(AuditTest):
                 ("purge twin /d/large --force", dict(event="propose", message="purge")),
                 ("purge v /d/small --force", dict(event="volume.purge", path="/d/small", dry_run=False)),
                 ("volume delete v -y", dict(event="volume.delete")),
-                ("volume undelete v", dict(event="volume.undelete"))):
+                ("volume undelete v", dict(event="volume.undelete")),
+                ("volume delete v -y", dict(event="volume.delete")),
+                ("volume gc --deleted v -y", dict(event="volume.free_deleted"))):
             before = len(records(node, volume="v", **fields))
             node.cli(*command.split())
             self.expect(node, before + 1, volume="v", uid=os.geteuid(), **fields)

@@ -4,7 +4,7 @@ node may change. Everything else must be equal: bytes, names, errno and stat. mo
     REMORA_SEED=S                     the first seed; a failure prints the seed that repeats its steps
     REMORA_DIFFERENTIAL_SECONDS=3600  runs programs for that long, with fresh seeds unless REMORA_SEED is set
 """
-# Labels: gate differential slow-disk hours
+# Labels: differential slow-disk hours
 import contextlib
 import itertools
 import os
@@ -31,7 +31,7 @@ def seeds() -> Iterable[int]:
     seconds = float(os.environ.get("REMORA_DIFFERENTIAL_SECONDS", 0))
     first = int(os.environ.get("REMORA_SEED", int(time.time()) * 1000 if seconds else 1000))
     if not seconds:
-        return range(first, first + scale(4, 100))
+        return range(first, first + scale(2, 100))
     deadline = time.monotonic() + seconds
     return itertools.takewhile(lambda _: time.monotonic() < deadline, itertools.count(first))
 

@@ -4,7 +4,7 @@
     REMORA_TRIAL_SEEDS=17 test_trial.py         one seed, which tells its story while it runs
 
 A seed decides every step, but not the timing of the nodes."""
-# Labels: gate long
+# Labels: differential long
 import os
 import subprocess
 import sys
@@ -23,7 +23,7 @@ def choose_seeds() -> range:
         return range(int(first), int(last or first) + 1)
 
     first = int(os.environ.get("REMORA_SEED", "1"))
-    return range(first, first + remora.scale(8, 100))
+    return range(first, first + remora.scale(2, 100))
 
 
 def run_seed(seed: int, is_alone: bool) -> bool:

@@ -4,6 +4,7 @@ Afterwards, a user does what the README says, or what Remora advises instead, an
 succeed, and the fleet must have its checkpoint. So a private cluster fails, and so does advice that does not help."""
 import random
 import re
+import secrets
 
 import remora
 
@@ -140,7 +141,9 @@ class Operation:
                 cache.story.quote(status)
                 advice.follow(self.fleet, cache, status, "new address")
                 return True
-            return cache.attempt(f"remora volume create probe-{cache.name} --timeout 2", is_told=False).code == 0
+
+            # An earlier probe may have created its volume, even if it has timed out.
+            return cache.attempt(f"remora volume create probe-{secrets.token_hex(4)} --timeout 2", is_told=False).code == 0
 
         remora.wait_for(lambda: f"{cache.name} is cut off, and names no remedy:\n{cache.status()}", find_way_back)
 

@@ -116,9 +116,9 @@ void __wrap_mount_intent_resolve(struct node_mount *mount, bool is_written)
 }
 
 int __wrap_mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode *inode,
-                              bool is_writer)
+                              bool is_writer, struct mount_opening opening)
 {
-    const int rv = __real_mount_handles_open(mount, id, inode, is_writer);
+    const int rv = __real_mount_handles_open(mount, id, inode, is_writer, opening);
     mount_state_commit(mount);
     crash_at("opened");
     if (inode->found.size == FAULTING_SIZE)

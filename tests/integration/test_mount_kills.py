@@ -1,9 +1,12 @@
 """A writer that is killed during a save does not destroy the last checkpoint, and a save is never published in part."""
+import contextlib
 import os
 import pathlib
 import signal
+import sqlite3
 import subprocess
 import sys
+import tempfile
 import unittest
 
 import remora
@@ -118,6 +121,45 @@ for file in files:
         self.write("model", REST)
         self.wait_published("model", REST)
 
+    def test_a_leaked_descriptor_does_not_prolong_a_save(self) -> None:
+        leaked, path = tempfile.mkstemp(dir=self.top)
+        self.addCleanup(os.close, leaked)
+        name = os.path.basename(path)
+
+        for data in HALF, REST:  # The second save is a replacement, and a child has a copy of it.
+            with self.open(name) as file, subprocess.Popen(["cat"], stdin=subprocess.PIPE, pass_fds=[file.fileno()]):
+                file.write(data)
+                file.close()
+                self.wait_published(name, data)
+
+    def test_the_writer_s_own_rename_ends_its_save(self) -> None:
+        os.mkdir(f"{self.top}/staging")
+        self.begin_rewrite("temporary")
+        self.begin_rewrite("staging/shard")
+
+        os.rename(f"{self.top}/temporary", f"{self.top}/model")
+        os.rename(f"{self.top}/staging", f"{self.top}/ck-1")
+        self.wait_published("model", HALF)
+        self.wait_published("ck-1/shard", HALF)
+
+    def test_another_program_s_rename_or_link_shows_the_previous_version(self) -> None:
+        os.mkdir(f"{self.top}/run")
+        self.commit_good("renamed", "linked", "run/model")
+        writer = self.begin_save("renamed", "linked", "run/model", "run/new")
+
+        os.rename(f"{self.top}/renamed", f"{self.top}/best")
+        os.link(f"{self.top}/linked", f"{self.top}/second")
+        os.rename(f"{self.top}/run", f"{self.top}/done")
+        self.tick()
+
+        names = "best", "linked", "second", "done/model"
+        self.assertEqual([self.published(name) for name in names], 4 * [GOOD])
+        self.assertEqual([self.published(name) for name in ("renamed", "run/model", "done/new")], 3 * [None])
+
+        writer.communicate(f"for file in files: file.write({REST!r})".encode())
+        for name in *names, "done/new":
+            self.wait_published(name, HALF + REST)
+
     def test_a_new_file_does_not_appear_in_part_and_delays_no_other(self) -> None:
         save, events = self.open("ck-2"), self.open("events.out.tfevents.1")
         exclusive = self.open("ck-3", "xb")
@@ -155,7 +197,7 @@ class Ordinary(Saving, AnyMount):
 
     def test_an_explicit_commit_takes_the_file(self) -> None:
         self.kill_in_save("recording")
-        self.node.cli("commit", self.top)
+        self.assertIn(b"recording is published as far as it was written", self.node.cli("commit", self.top).stderr)
         self.assertEqual(self.published("recording"), HALF)
 
     def test_a_download_is_continued(self) -> None:
@@ -167,23 +209,44 @@ class Ordinary(Saving, AnyMount):
             self.assertIsNone(self.published("big.bin"))
         self.wait_published("big.bin", HALF + REST)
 
-    def test_only_the_removals_that_were_waiting_are_stored(self) -> None:
-        self.commit_good("ck-1", "unrelated")
-        writer = self.begin_save("ck-2")
-        os.unlink(f"{self.top}/ck-1")
-        writer.kill()
-        writer.wait()
+    def kill_in_rotation(self, name: str) -> None:
+        """No timer may come between the removal and the save."""
+        self.node.cli("hold", self.top)
+        os.unlink(f"{self.top}/{name}")
+        self.kill_in_save("ck-2")
+        self.node.cli("hold", "--release", self.top)
 
-        os.unlink(f"{self.top}/unrelated")
-        self.wait_published("unrelated", None)
+    def test_a_removal_is_undone_with_the_save_that_followed_it(self) -> None:
+        self.commit_good("ck-1")
+        self.kill_in_rotation("ck-1")
+
         self.node.kill()
         self.node.start()
-        self.tick()
+        self.wait_for_timer()
         self.assertEqual((self.published("ck-1"), self.published("ck-2")), (GOOD, None))
 
-        self.node.cli("umount", self.top)
+        self.assertIn(b"ck-2 is not published", self.node.cli("umount", self.top).stderr)
         self.assertEqual(self.published("ck-1"), GOOD)
         self.wait_aside("ck-2")
+
+    def test_a_finished_change_releases_that_removal(self) -> None:
+        self.commit_good("ck-1")
+        self.kill_in_rotation("ck-1")
+
+        self.tick()
+        self.assertEqual((self.published("ck-1"), self.published("ck-2")), (None, None))
+
+    def test_the_directory_sync_of_a_database_takes_only_its_own_saves(self) -> None:
+        self.commit_good("model")
+        self.begin_save("model")
+        own = self.begin_rewrite("own")
+
+        with contextlib.closing(sqlite3.connect(f"{self.top}/study.db", isolation_level=None)) as database:
+            database.execute("CREATE TABLE trials (loss)")
+        self.assertEqual((self.published("model"), self.published("own")), (GOOD, HALF))
+
+        subprocess.run(["sync", self.top], pass_fds=[own.fileno()], check=True)
+        self.assertEqual(self.published("model"), HALF)
 
     def test_a_child_that_outlives_the_close_does_not_hold_a_new_file(self) -> None:
         file = self.open("ck-1")
@@ -245,6 +308,26 @@ class Run(Saving):
     def test_a_job_that_succeeds_publishes_the_file_of_a_killed_program(self) -> None:
         done = self.run_script("commit=auto", 'sh -c \'exec >"$0/out"; printf "\\0half"; kill -9 $$\' "$0"; true')
         self.assertEqual((done.returncode, self.published("out")), (0, b"\0half"))
+        self.assertIn(b"out is published as far as it was written", done.stderr)
+
+    def test_a_pipeline_does_not_hide_the_crash_of_a_replacement(self) -> None:
+        for mode in "commit=success", "commit=auto", "shared":
+            self.commit_good(mode)
+            done = self.run_script(mode, f'sh -c \'exec >"$0/{mode}"; printf "\\0half"; kill -9 $$\' "$0" | tee /dev/null')
+
+            self.assertEqual((done.returncode, self.published(mode)), (1, GOOD))
+            self.assertIn(f"while it was replacing {mode},".encode(), done.stderr)
+
+    def test_a_job_succeeds_if_it_stops_a_program_or_repeats_its_save(self) -> None:
+        self.commit_good("stopped", "retried", "shared")
+        save = 'sh -c \'exec >"$0/{}"; printf "\\0half"; kill -{} $$\' "$0"; '
+
+        self.assertEqual(self.run_script("commit=auto", save.format("stopped", "TERM") + "true").returncode, 0)
+        self.assertEqual(self.published("stopped"), b"\0half")
+
+        for mode, name in ("commit=auto", "retried"), ("shared", "shared"):
+            self.assertEqual(self.run_script(mode, save.format(name, "KILL") + f'printf whole >"$0/{name}"').returncode, 0)
+            self.assertEqual(self.published(name), b"whole")
 
 
 @needs_previous

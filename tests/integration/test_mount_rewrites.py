@@ -23,7 +23,7 @@ class Ordinary(Mounted):
     def test_a_rewrite_is_withheld_until_its_writer_releases_it(self) -> None:
         names = "closed", "synced", "committed", "unlinked", "renamed", "log", "appended"
         self.commit_good(*names)
-        files = {name: self.begin_rewrite(name) for name in names[:3]}  # The removals wait for these.
+        files = {name: self.begin_rewrite(name) for name in names[:3]}
         os.unlink(f"{self.top}/unlinked")
         os.rename(f"{self.top}/renamed", f"{self.top}/backup")
         files |= {name: self.begin_rewrite(name) for name in names[3:5]}
@@ -126,6 +126,17 @@ class Shared(Ordinary):
         fcntl.flock(lock, fcntl.LOCK_UN)
         self.assertEqual(self.published("model"), HALF)
 
+    def test_an_unlock_does_not_release_a_save_that_began_without_the_lock(self) -> None:
+        self.commit_good("model")
+        self.begin_rewrite("model")
+        self.open("config").write(b"{")
+
+        lock = self.open("lock")
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        self.open("guarded", "ab").write(REST)
+        fcntl.flock(lock, fcntl.LOCK_UN)
+        self.assertEqual([self.published(name) for name in ("model", "config", "guarded")], [GOOD, None, REST])
+
     def test_the_close_of_the_writer_s_second_descriptor_does_not_release_a_rewrite(self) -> None:
         self.commit_good("model")
         file = self.begin_rewrite("model")
@@ -215,14 +226,29 @@ class BackgroundCommits(Mounted):
         self.write(name, REST)
         self.wait_published(name, REST)
 
-    def test_a_rotation_does_not_overtake_a_save(self) -> None:
-        self.commit_good("model", "older")
-        file = self.begin_rewrite("model")
+    def test_a_rotation_does_not_overtake_the_save_that_follows_it(self) -> None:
+        self.commit_good("older")
+        self.node.cli("hold", self.top)  # No timer may come between the removal and the save.
         os.unlink(f"{self.top}/older")
-        self.tick()
+        file = self.begin_rewrite("model")
+        self.node.cli("hold", "--release", self.top)
+
+        os.close(os.dup(file.fileno()))
+        self.wait_for_timer()
         self.assertEqual(self.published("older"), GOOD)
         file.close()
         self.wait_published("older", None)
+
+    def test_neither_an_earlier_save_nor_an_empty_file_delays_a_removal(self) -> None:
+        self.commit_good("model", "older")
+        self.begin_rewrite("model")
+        self.node.cli("hold", self.top)
+        os.unlink(f"{self.top}/older")
+        self.open("lock")
+        self.node.cli("hold", "--release", self.top)
+
+        self.wait_for_timer()
+        self.assertEqual((self.published("older"), self.published("model")), (None, GOOD))
 
     def test_a_file_that_is_saved_without_a_break_still_advances(self) -> None:
         self.commit_good("model")

@@ -3,8 +3,10 @@
 #include "world_support.h"
 
 #include "replica/view_leftover.h"
+#include "replica/view_removals.h"
 #include "replica/view_unfinished.h"
 #include "sim/shared.h"
+#include "sim/tag.h"
 
 #include <stdio.h>
 
@@ -30,7 +32,6 @@ static int find_writers(struct replica_view_writers_hook *hook, struct replica_v
     (void)log;
 
     writers->are_alive = true;
-    writers->are_saving = open_file != NULL;
     return open_file == NULL ? 0 : replica_path_set_add(&writers->files, PATH(open_file));
 }
 
@@ -69,6 +70,7 @@ static void write_draft(const char *path, const char *text)
 
 static int mark_model(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
+    (void)replica_view_removals_await(view, replica_view_removals_ticket(view), PATH("run/model"), log);
     return replica_view_unfinished_mark(view, PATH("run/model"), *(const enum replica_view_mark *)context,
                                         log);
 }
@@ -152,6 +154,43 @@ static void a_removal_waits_for_the_save(void **state)
     set_mark(REPLICA_VIEW_MARK_NONE);
     commit(REPLICA_COMMIT_TIMER);
     assert_false(is_published("run/older"));
+    end();
+}
+
+static void the_publication_of_a_shared_view_leaves_a_save_out(void **state)
+{
+    (void)state;
+    begin(REPLICA_VIEW_AUTO | REPLICA_VIEW_SHARED);
+    begin_rewrite("half");
+    write_draft("run/log", "step 200");
+
+    struct gossip_peer_request request = {.kind = GOSSIP_PEER_PUBLISH, .view = three.views[WRITER]};
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &request)), 0);
+    test_see(&three, READER, "run/model", "good");
+    test_see(&three, READER, "run/log", "step 200");
+
+    commit(REPLICA_COMMIT_REQUESTED);
+    test_see(&three, READER, "run/model", "half");
+    end();
+}
+
+static void a_group_commit_fails_if_a_writer_was_killed(void **state)
+{
+    (void)state;
+    begin(0 /* manual */);
+    assert_int_equal(world_tag_enable_shared(three.world, WRITER, "v"), 0); /* and group commits with them */
+    begin_rewrite("half");
+    set_mark(REPLICA_VIEW_MARK_ABANDONED);
+
+    struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_COMMIT, .view = three.views[WRITER], .group = {.name = "step-1", .size = 1}};
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &request)),
+                     REPLICA_E_REFUSED);
+    test_see(&three, READER, "run/model", "good");
+
+    begin_rewrite("whole");
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &request)), 0);
+    test_see(&three, READER, "run/model", "whole");
     end();
 }
 
@@ -242,6 +281,8 @@ int main(void)
         cmocka_unit_test(a_timer_commits_all_but_the_rewritten_file),
         cmocka_unit_test(a_requested_commit_takes_the_rewritten_file),
         cmocka_unit_test(a_removal_waits_for_the_save),
+        cmocka_unit_test(the_publication_of_a_shared_view_leaves_a_save_out),
+        cmocka_unit_test(a_group_commit_fails_if_a_writer_was_killed),
         cmocka_unit_test(only_the_unfinished_file_of_a_crashed_node_is_set_aside),
         cmocka_unit_test(a_closed_file_of_a_crashed_node_is_published),
         cmocka_unit_test(an_explicit_commit_takes_an_abandoned_file),

@@ -75,7 +75,8 @@ enum gossip_peer_request_kind {
     /* The last three are for views with REPLICA_VIEW_SHARED (docs/internals/protocol-shared.md), whose snapshots they move.
      * They take timeout_ms. A COMMIT of such a view is a PUBLISH of everything, and a RELOAD is a REFRESH.
      *
-     * view, path (empty: all files), appends → commit result, once the writes of that file are committed. Other files stay out.
+     * view, path (empty: all files that are not being saved), appends → commit result, once the writes of that file are
+     * committed. Other files stay out.
      * The writes are merged with those of other nodes; the result lists the paths at which that was not possible. After
      * an error the data is kept. Errors beyond those of a commit: CONFLICT (with `appends`: the data has changed, and the
      * snapshot shows that), STALE (it is committed, but its directory was renamed or removed), EXPIRED (the fence) */

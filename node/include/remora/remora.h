@@ -76,6 +76,10 @@ struct remora_commit {
     uint64_t saved_bytes;  /* that the node did not have to send, because it sent differences */
     uint64_t whole_files;  /* that the node sent whole although they had a likely base */
     char whole_reason[32]; /* of most of them (docs/guides/weights.md); empty if there are none */
+    /* Files whose writers were killed during their save, up to 100 each: those that the commit has published as they
+     * were, and those that it has left out. */
+    size_t partial_n, omitted_n;
+    char **partial, **omitted;
 };
 /* If the progress callback gives up, CANCELLED means that nothing was committed, and never will be; a commit that was
  * just being decided may succeed all the same. */

@@ -83,7 +83,9 @@ int client_view_read_commit(struct remora *remora, const struct client_result *r
     read_text(result, "token", commit.token, sizeof commit.token);
     read_text(result, "commit", commit.commit, sizeof commit.commit);
     if (commit.token[0] == '\0' || read_paths(result, "lost", &commit.lost, &commit.lost_n) != 0 ||
-        read_paths(result, "unseen", &commit.unseen, &commit.unseen_n) != 0) {
+        read_paths(result, "unseen", &commit.unseen, &commit.unseen_n) != 0 ||
+        read_paths(result, "partial", &commit.partial, &commit.partial_n) != 0 ||
+        read_paths(result, "omitted", &commit.omitted, &commit.omitted_n) != 0) {
         remora_commit_free(&commit);
         return client_result_malformed(remora, "view.commit");
     }
@@ -164,6 +166,8 @@ void remora_commit_free(struct remora_commit *commit)
 {
     client_result_free_strings(&commit->lost, &commit->lost_n);
     client_result_free_strings(&commit->unseen, &commit->unseen_n);
+    client_result_free_strings(&commit->partial, &commit->partial_n);
+    client_result_free_strings(&commit->omitted, &commit->omitted_n);
 }
 
 /* Reload */

@@ -26,9 +26,15 @@
 enum replica_commit_cause {
     REPLICA_COMMIT_REQUESTED, /* by a user or a program: the commit is *explicit* */
     REPLICA_COMMIT_TIMER,
-    REPLICA_COMMIT_END,  /* of a mount or its node */
-    REPLICA_COMMIT_SYNC, /* of a mount's root. It is explicit too, but does not take abandoned files. */
+    REPLICA_COMMIT_END,      /* of a mount or its node */
+    REPLICA_COMMIT_SYNC,     /* of a mount's root. It is explicit too, but does not take abandoned files. */
+    REPLICA_COMMIT_OWN_SYNC, /* The same by a program that means only its own files, so it takes no held ones. */
 };
+
+static inline bool replica_commit_is_background(enum replica_commit_cause cause)
+{
+    return cause == REPLICA_COMMIT_TIMER || cause == REPLICA_COMMIT_END;
+}
 
 /* A commit's message and user, by value. */
 struct replica_message {

@@ -389,6 +389,14 @@
     X(UNFINISHED_OUTLIVES_WRITER, "an unfinished file whose writer is gone is set aside")                    \
     X(UNFINISHED_REMOVALS_WITHOUT_LIMIT, "removals wait for a limited time")                                 \
     X(UNFINISHED_DESTROYS_FINISHED, "a complete version that is not committed yet outlasts its rewrite")     \
+    X(UNFINISHED_MOVES_ALONE,                                                                                \
+      "a renamed or linked file that is being saved takes its previous version along")                       \
+    X(REMOVALS_OUTLAST_CHANGE, "a finished change releases the removals before it")                          \
+    X(REMOVALS_AWAIT_EARLIER_SAVE, "a file that was opened before a removal does not delay it")              \
+    X(REMOVALS_AWAIT_EMPTY_FILE, "a new file that is empty delays no removal")                               \
+    X(UNLOCK_TAKES_SAVES,                                                                                    \
+      "the publication of a whole shared view leaves out the files that are being saved")                    \
+    X(GROUP_TAKES_ABANDONED, "a group commit fails if a writer was killed")                                  \
     X(SAVE_PUBLISH_NEW, "a new file is held")                                                                \
     X(SAVE_HOLD_APPENDED_LOG, "a file that is written with O_APPEND is not held")                            \
     X(SAVE_HOLD_TEXT_LOG, "lines of text become a log")                                                      \
@@ -398,7 +406,7 @@
     X(SAVE_KILL_IS_CLOSE, "a killed writer abandons its file")                                               \
     X(SAVE_ABANDON_NEW_TEXT, "new text is published when its writer is gone")                                \
     X(SAVE_SYNC_ENDS_ABANDONED, "only a program that has written to an abandoned file completes it")         \
-    X(ABANDONED_WITHOUT_REMOVALS, "the removals that were waiting for an abandoned file are stored")         \
+    X(ABANDONED_WITHOUT_REMOVALS, "the removals that were waiting for an abandoned file are undone")         \
     X(ABANDONED_FORGET_AT_RESTART, "a file stays abandoned through a restart")                               \
     X(ABANDONED_HIDES_NEWER, "an abandoned file is set aside when its path gets another version")            \
     X(ABANDONED_COMPLETED_WINS, "a completed abandoned file does not replace newer work")                    \

@@ -1,7 +1,8 @@
 /* save: whether a program is saving an open file. Commits that nobody has asked for follow four rules:
  *
  * 1. A file that is being saved is *held*, from its creation or its truncation to zero until its writer
- *    closes or syncs it. A commit leaves it out, and removals wait for it.
+ *    closes, syncs or renames it. A commit leaves it out, and trailing removals wait for it
+ *    (replica/view_removals.h).
  * 2. A *log* is not held. That is a file which is written with O_APPEND, as lines of text, or under the name
  *    of a known binary log. Neither is a journal of SQLite.
  * 3. One limit ends the hold of a new file, and the wait of removals. A file that replaces another has none.
@@ -36,6 +37,7 @@ struct replica_save {
     uint64_t began_ms;   /* of the hold */
     uint64_t written_ms; /* the first write since then */
     uint64_t end;        /* of the highest write since then */
+    uint32_t removals;   /* the ticket of those that the save follows, until the view is told; 0: none */
     uint8_t state;       /* enum replica_save_state */
     uint8_t recorded;    /* the enum replica_view_mark that the view has */
     bool replaces : 1;   /* An earlier version has to be protected. */
@@ -45,6 +47,9 @@ struct replica_save {
     bool is_binary : 1;     /* A write was not. */
     bool has_line : 1;      /* A write has ended a line. */
     bool may_be_closed : 1; /* The writer has closed a descriptor, and has not written since. */
+    bool is_awaited : 1;    /* Removals wait for the save, or did. */
+    bool is_torn : 1;       /* REPLICA_VIEW_MARK_TORN */
+    bool has_finished : 1;  /* A change is finished. The caller clears this, and releases the removals. */
 };
 
 struct replica_save_write {
@@ -57,8 +62,10 @@ struct replica_save_write {
 
 /* A writer opens a file that is not held, and that the view shows in that state. The last open decides about a log. */
 void replica_save_open(struct replica_save *save, enum replica_view_file_state state, bool appends);
-/* A writer has created the file, or has truncated it to zero. `replaces` says that it had data before. */
-void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint64_t now_ms);
+/* A writer has created the file, or has truncated it to zero. `replaces` says that it had data before, and
+ * `removals` is the view's replica_view_removals_ticket. */
+void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint32_t removals,
+                        uint64_t now_ms);
 /* The last node had the file open for writing, and the view shows it in that state. `sample` has its first
  * bytes, up to REPLICA_SAVE_SAMPLE_MAX, or is NULL if they cannot be read. */
 void replica_save_restore(struct replica_save *save, struct replica_path path,
@@ -68,10 +75,10 @@ void replica_save_write(struct replica_save *save, const struct replica_save_wri
 /* The writer has closed a descriptor, of which it may have a duplicate. One of the next two events says which. */
 void replica_save_close(struct replica_save *save);
 void replica_save_keep_open(struct replica_save *save);
-/* The writer has closed the file, its last descriptor is gone, or a program has synced it. */
+/* The writer has closed or renamed the file, its last descriptor is gone, or a program has synced it. */
 void replica_save_end(struct replica_save *save);
-/* The writer is dying of a signal. */
-void replica_save_kill(struct replica_save *save, uint64_t now_ms);
+/* The writer is dying of a signal. A crash is one that no user sends to end a program in an orderly way. */
+void replica_save_kill(struct replica_save *save, bool is_crash, uint64_t now_ms);
 /* A commit has taken the file as it is. */
 void replica_save_publish(struct replica_save *save);
 /* Applies the ages of logs, and the limit. Call it before each commit. */
@@ -81,6 +88,9 @@ void replica_save_tick(struct replica_save *save, uint64_t now_ms);
 
 /* The mark that the view should have. If it differs from `recorded`, the caller sets both. */
 enum replica_view_mark replica_save_mark(const struct replica_save *save);
+/* Whether the caller must pass the ticket to replica_view_removals_await now. It then clears `removals`, and sets
+ * `is_awaited`. A new file that is still empty may be a lock file or a buffered log, and delays nothing. */
+bool replica_save_delays_removals(const struct replica_save *save);
 /* A commit with that cause begins. Adds the file to its writers, if it is held. Errors: LIMIT, NOMEM. */
 int replica_save_add_writer(struct replica_save *save, struct replica_path path,
                             enum replica_commit_cause cause, struct replica_view_writers *writers);

@@ -25,6 +25,8 @@ struct replica_view_pick {
     struct replica_path path;
     bool appends;
     bool
+        spares_saves; /* It stands for all files but those that are being saved (replica/view_unfinished.h). */
+    bool
         takes_uploaded; /* The uploaded version has all that the caller needs, so a draft above it stays out. */
     struct replica_id object; /* set by the selection: its link object, or zero */
 };

@@ -8,13 +8,13 @@
  *     ▴                                                                        │
  *     └──── an explicit commit takes it, or a program has completed it ────────┘
  *
- * The removals that wait for a file when it is abandoned are *stored*, and then share its fate. An abandoned
- * file is set aside when its mount ends, when another version of its path is committed, or when a commit
- * cannot leave it out. Its committed version is back then, and so are the files of the stored removals.
+ * An abandoned file is set aside when its mount ends, or when another version of its path is committed. Its
+ * previous version is back then, and so are the files whose removal was waiting (replica/view_removals.h).
  *
  * Only the shell knows which writers are alive, so a hook names the files that a commit *withholds*. Their
- * records move into a new generation, and the commit takes the generations below that. A shared view chooses
- * the files of each commit anyway (replica/view_select.h), and needs the marks only after its mount has ended.
+ * records move into a new generation, and the commit takes the generations below that. It thus shows their
+ * previous versions, also under the names that they have got since, and never waits for a writer. A shared
+ * view chooses the files of each commit anyway (replica/view_select.h).
  *
  * Paths are relative to the view. The log kv must show the pending batch (replica/transaction.h).
  * Errors: CORRUPT, IO, NOMEM. Pure. */
@@ -29,7 +29,14 @@
  * still shows a recording, or frees space, within minutes. */
 #define REPLICA_VIEW_HOLD_LIMIT_MS ((uint64_t)5 * 60 * 1000)
 
-enum replica_view_mark { REPLICA_VIEW_MARK_NONE, REPLICA_VIEW_MARK_UNFINISHED, REPLICA_VIEW_MARK_ABANDONED };
+#define REPLICA_VIEW_UNFINISHED_NAMED_MAX 100 /* files in one report, which a user has to read */
+
+enum replica_view_mark {
+    REPLICA_VIEW_MARK_NONE,
+    REPLICA_VIEW_MARK_UNFINISHED,
+    REPLICA_VIEW_MARK_ABANDONED,
+    REPLICA_VIEW_MARK_TORN, /* abandoned too: a crash has ended the replacement of a complete file */
+};
 
 enum replica_view_file_state {
     REPLICA_VIEW_FILE_CLEAN,          /* It has neither a dirty draft nor a mark. */
@@ -43,8 +50,8 @@ enum replica_view_file_state {
 /* The view may be a reader (replica/view_reader.h). */
 int replica_view_unfinished_state(struct replica_view *view, struct replica_path path,
                                   enum replica_view_file_state *ret_state);
-/* Sets or removes the mark. ABANDONED also stores the waiting removals. An abandoned file keeps its mark in
- * spite of NONE if another version of its path has been committed. Errors: also NOTFOUND (the file is clean). */
+/* Sets or removes the mark. An abandoned file keeps its mark in spite of NONE if another version of its path has
+ * been committed. Errors: also NOTFOUND (the file is clean). */
 int replica_view_unfinished_mark(struct replica_view *view, struct replica_path path,
                                  enum replica_view_mark mark, struct replica_kv_batch *log);
 /* The file is about to get a new draft for a rewrite. If its present version is complete but uncommitted, that
@@ -55,13 +62,15 @@ int replica_view_unfinished_keep_finished(struct replica_view *view, struct repl
 bool replica_view_unfinished_keeps_finished(const struct replica_view *view);
 /* Adds the paths of the abandoned files. That costs nothing unless there are some. Errors: also LIMIT. */
 int replica_view_unfinished_list_abandoned(struct replica_view *view, struct replica_path_set *paths);
+/* The same for the torn ones among them. A shared view sets these aside at once. It lists the last one instead,
+ * until its path is saved again. */
+int replica_view_unfinished_list_torn(struct replica_view *view, struct replica_path_set *paths);
 
 /* The programs that write to a view. */
 struct replica_view_writers {
     bool are_alive;                /* A mount can still take writes. */
     bool are_leaving;              /* That mount is ending, so no program can return to an abandoned file. */
     struct replica_path_set files; /* that are held */
-    bool are_saving;               /* Removals wait too, so that a rotation does not overtake the save. */
 };
 
 struct replica_view_writers_hook {
@@ -78,14 +87,11 @@ void replica_view_unfinished_set_hook(struct replica_views *views, struct replic
 int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commit_cause cause,
                                    const struct replica_id *commit, uint64_t time_ms,
                                    struct replica_kv_batch *log);
-/* Whether the last replica_view_unfinished_freeze has frozen nothing, because it could not separate a held file
- * from the other changes. */
-bool replica_view_unfinished_is_blocking(const struct replica_view *view);
 /* Whether the last replica_view_unfinished_freeze has taken an abandoned file. This node may not know of newer
  * work yet, so the commit needs a condition. */
 bool replica_view_unfinished_needs_condition(const struct replica_view *view);
-/* That commit has lost, and is thawed. Sets its abandoned files aside. Errors: also those of
- * replica_view_aside_move_files. */
+/* That commit has lost, and is thawed. Sets its abandoned files aside. Errors: also NOTFOUND (there are none), and
+ * those of replica_view_aside_move_files. */
 int replica_view_unfinished_set_aside(struct replica_view *view, uint64_t time_ms,
                                       struct replica_kv_batch *log);
 /* The same for one file of a shared view. Errors: also NOTFOUND (it has no uncommitted version). */
@@ -102,6 +108,8 @@ struct replica_view_unfinished_report {
 };
 /* Borrowed. */
 const struct replica_view_unfinished_report *replica_view_unfinished_report(const struct replica_view *view);
+/* The former paths of the first files that were set aside since then. Borrowed. */
+const struct replica_path_set *replica_view_unfinished_moved(const struct replica_view *view);
 /* Returns each view once that has set files aside, and then NULL. */
 const struct replica_view *replica_view_unfinished_next_report(struct replica_views *views);
 

@@ -43,7 +43,7 @@ static void code_body(struct replica_codec *c, struct replica_entry *entry)
     }
 }
 
-/* Release 0.5 reads only the first item, so it takes an abandoned draft for an unfinished one. */
+/* Each item narrows the one before it, so that a release which knows fewer of them still protects the file. */
 static void code_mark(struct replica_codec *c, const struct replica_entry *entry, struct entry_mark *mark)
 {
     const bool is_draft = entry->blob.kind == REPLICA_BLOB_DRAFT;
@@ -53,6 +53,8 @@ static void code_mark(struct replica_codec *c, const struct replica_entry *entry
         replica_codec_bool(c, &mark->is_unfinished);
     if (replica_codec_has_more(c, mark->is_abandoned))
         replica_codec_bool(c, &mark->is_abandoned);
+    if (replica_codec_has_more(c, mark->is_abandoned && mark->is_torn))
+        replica_codec_bool(c, &mark->is_torn);
 }
 
 /* mark: NULL outside of a view. */

@@ -8,6 +8,7 @@
 struct entry_mark {
     bool is_unfinished; /* Decoding also sets it for an abandoned file. */
     bool is_abandoned;
+    bool is_torn; /* only of an abandoned file */
 };
 
 /* As replica_entry_code_optional, for an entry that can have a mark. Only a draft can be unfinished, and only

@@ -76,6 +76,12 @@ static bool is_new_text(const struct replica_save *save)
     return !save->replaces && save->is_text && !REPLICA_MUTANT(SAVE_ABANDON_NEW_TEXT);
 }
 
+/* The file is still as it was before any removal that is trailing now, as a buffered log or a lock file is. */
+static bool is_only_created(const struct replica_save *save)
+{
+    return save->end == 0 && save->removals == 0 && !save->is_awaited;
+}
+
 /* Events */
 
 void replica_save_open(struct replica_save *save, enum replica_view_file_state state, bool appends)
@@ -89,7 +95,8 @@ void replica_save_open(struct replica_save *save, enum replica_view_file_state s
         *save = (struct replica_save){.recorded = save->recorded, .is_log = appends};
 }
 
-void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint64_t now_ms)
+void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint32_t removals,
+                        uint64_t now_ms)
 {
     /* A log stays a log when logrotate empties it. */
     const bool is_log = save->is_log || (has_name_of_log(path) && !REPLICA_MUTANT(SAVE_HOLD_NAMED_LOG));
@@ -107,12 +114,14 @@ void replica_save_begin(struct replica_save *save, struct replica_path path, boo
     save->state = REPLICA_SAVE_HELD;
     save->began_ms = now_ms;
     save->replaces = replaces;
+    save->removals = removals;
 }
 
 void replica_save_restore(struct replica_save *save, struct replica_path path,
                           enum replica_view_file_state state, const char *sample, uint64_t size,
                           uint64_t now_ms)
 {
+    bool has_line = false;
     *save = (struct replica_save){0};
 
     switch (state) {
@@ -123,18 +132,21 @@ void replica_save_restore(struct replica_save *save, struct replica_path path,
         replica_save_open(save, state, false /* appends */);
         return;
     case REPLICA_VIEW_FILE_NEW:
-        /* Without a mark it is young text, or release 0.5 has created it. */
-        replica_save_begin(save, path, false /* replaces */, now_ms);
+        /* A save without a mark is new text. Any other file was a log, or finished. */
+        if (size == 0 || sample == NULL ||
+            !is_text(&(struct replica_save_write){.data = sample, .n = size}, &has_line))
+            return;
+        replica_save_begin(save, path, false /* replaces */, 0 /* removals */, now_ms);
         break;
     case REPLICA_VIEW_FILE_UNFINISHED_NEW:
         /* Text would have lost its mark. */
         save->recorded = REPLICA_VIEW_MARK_UNFINISHED;
-        replica_save_begin(save, path, false /* replaces */, now_ms);
+        replica_save_begin(save, path, false /* replaces */, 0 /* removals */, now_ms);
         save->is_binary = size > 0;
         break;
     case REPLICA_VIEW_FILE_UNFINISHED:
         save->recorded = REPLICA_VIEW_MARK_UNFINISHED;
-        replica_save_begin(save, path, true /* replaces */, now_ms);
+        replica_save_begin(save, path, true /* replaces */, 0 /* removals */, now_ms);
         break;
     }
 
@@ -151,8 +163,11 @@ void replica_save_write(struct replica_save *save, const struct replica_save_wri
         save->is_resumed = save->replaces = save->is_binary = true;
         save->is_text = false;
     }
-    if (save->state != REPLICA_SAVE_HELD)
+    if (save->state != REPLICA_SAVE_HELD) {
+        if (!save->is_log && !write->appends)
+            save->has_finished = true;
         return;
+    }
 
     save->may_be_closed = false;
     if (write->appends && !save->is_resumed && !REPLICA_MUTANT(SAVE_HOLD_APPENDED_LOG)) {
@@ -172,7 +187,7 @@ void replica_save_write(struct replica_save *save, const struct replica_save_wri
 void replica_save_close(struct replica_save *save)
 {
     if (save->state == REPLICA_SAVE_HELD)
-        save->may_be_closed = true;
+        save->may_be_closed = save->has_finished = true;
 }
 
 void replica_save_keep_open(struct replica_save *save)
@@ -183,24 +198,27 @@ void replica_save_keep_open(struct replica_save *save)
 /* A program that has only opened an abandoned file cannot declare it complete. */
 void replica_save_end(struct replica_save *save)
 {
+    /* The news of an earlier close may come after the program's next removal, which it must not release. */
+    if (save->state == REPLICA_SAVE_HELD && !save->may_be_closed && !is_only_created(save))
+        save->has_finished = true;
+
     if (save->state == REPLICA_SAVE_HELD || REPLICA_MUTANT(SAVE_SYNC_ENDS_ABANDONED))
         save->state = REPLICA_SAVE_IN_PLACE;
 }
 
-void replica_save_kill(struct replica_save *save, uint64_t now_ms)
+void replica_save_kill(struct replica_save *save, bool is_crash, uint64_t now_ms)
 {
     replica_save_tick(save, now_ms);
     if (save->state != REPLICA_SAVE_HELD)
         return;
 
+    /* It counts as a log, so it does not release the removals that wait for the same program's checkpoint. */
     if (is_new_text(save) || REPLICA_MUTANT(SAVE_KILL_IS_CLOSE)) {
-        replica_save_end(save);
+        save->state = REPLICA_SAVE_IN_PLACE;
         return;
     }
 
-    /* A resumed file has the mark already. Setting it again stores the removals that have waited since. */
-    if (save->is_resumed)
-        save->recorded = REPLICA_VIEW_MARK_UNFINISHED;
+    save->is_torn = is_crash && save->replaces && !save->is_resumed;
     save->state = REPLICA_SAVE_ABANDONED;
 }
 
@@ -240,6 +258,9 @@ enum replica_view_mark replica_save_mark(const struct replica_save *save)
     if (save->state == REPLICA_SAVE_IN_PLACE)
         return REPLICA_VIEW_MARK_NONE;
 
+    if (save->state == REPLICA_SAVE_ABANDONED && save->is_torn)
+        return REPLICA_VIEW_MARK_TORN;
+
     /* A resumed file keeps its mark, because it must not replace what others have saved since the kill. */
     if (save->state == REPLICA_SAVE_ABANDONED || save->is_resumed)
         return REPLICA_VIEW_MARK_ABANDONED;
@@ -248,6 +269,12 @@ enum replica_view_mark replica_save_mark(const struct replica_save *save)
     if (is_new_text(save) || save->may_be_closed)
         return REPLICA_VIEW_MARK_NONE;
     return REPLICA_VIEW_MARK_UNFINISHED;
+}
+
+bool replica_save_delays_removals(const struct replica_save *save)
+{
+    const bool has_data = save->replaces || save->end > 0 || REPLICA_MUTANT(REMOVALS_AWAIT_EMPTY_FILE);
+    return save->removals != 0 && save->state != REPLICA_SAVE_IN_PLACE && has_data;
 }
 
 int replica_save_add_writer(struct replica_save *save, struct replica_path path,
@@ -261,14 +288,13 @@ int replica_save_add_writer(struct replica_save *save, struct replica_path path,
     if (save->state != REPLICA_SAVE_HELD || (!save->replaces && REPLICA_MUTANT(SAVE_PUBLISH_NEW)))
         return 0;
 
-    writers->are_saving = true;
     return replica_path_set_add(&writers->files, path);
 }
 
 void replica_save_check_invariants(const struct replica_save *save)
 {
     assert(save->state <= REPLICA_SAVE_ABANDONED);
-    assert(save->recorded <= REPLICA_VIEW_MARK_ABANDONED);
+    assert(save->recorded <= REPLICA_VIEW_MARK_TORN);
     assert(!save->is_text || !save->is_binary);
     assert(!save->is_log || save->state == REPLICA_SAVE_IN_PLACE);
     assert(!save->is_resumed || save->replaces);

@@ -157,8 +157,10 @@ static struct replica_view *new_view(struct replica_views *views)
     struct replica_view *view = NULL;
     if (replica_grow(&views->items, views->n, &views->capacity, sizeof(struct replica_view *)) == 0)
         view = calloc(1, sizeof *view);
-    if (view != NULL)
-        view->views = views;
+    if (view == NULL)
+        return NULL;
+    view->views = views;
+    view_removals_init(view);
     return view;
 }
 
@@ -198,6 +200,8 @@ static int load(struct replica_views *views)
             rv = view_leftover_load(views->items[i]);
         if (rv == 0)
             rv = view_abandoned_load(views->items[i]);
+        if (rv == 0)
+            rv = view_removals_load(views->items[i]);
         if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE)
             views->items[i]->bases.unknown_generation = views->items[i]->generation;
         if (views->items[i]->parts_low == PARTS_UNKNOWN) /* what is dirty may build on any own commit */
@@ -214,6 +218,9 @@ static void free_view(struct replica_view *view)
     view_ops_free(view);
     replica_identity_index_free(view);
     replica_path_set_close(&view->replaced);
+    view_removals_close(view);
+    view_abandoned_close(view);
+    view_previous_forget_moves(view);
     view_unseen_close(view);
     free(view->bases.items);
     free(view->move);
@@ -340,6 +347,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     view_mount_forget(view, log);
     view_group_forget(view, log);
     view_abandoned_clear(view, log);
+    view_removals_forget(view, log);
     replica_view_leftover_clear(view, log);
     view_index_fence(view, false, log);
     replica_array_remove(views->items, &views->n, sizeof(struct replica_view *), at);

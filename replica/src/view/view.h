@@ -84,6 +84,18 @@ void view_shown_leave_snapshot(struct replica_view *view);
 struct view_tentative {
     uint64_t low;  /* 0: there is none. */
     uint64_t high; /* UINT64_MAX until the change is selected for its commit */
+    /* Its newest generation has only the unfinished files that it has moved, which its commit leaves out. */
+    bool has_unfinished;
+};
+
+/* replica/view_removals.h */
+struct view_removals {
+    uint64_t round;                    /* in the tombstones of the trailing removals */
+    uint32_t ticket;                   /* It changes whenever the saves so far cease to be later ones. */
+    uint64_t since_ms;                 /* when a commit first withheld the removals; 0: none has */
+    struct replica_path_set saves;     /* for which they wait */
+    struct replica_path_set directory; /* the deepest one that was made since, if any; whole */
+    bool are_trailing, is_saved;
 };
 
 /* The number of names in a directory or in the whole volume, with what is applied up to `seq`. */
@@ -172,12 +184,16 @@ struct replica_view {
     struct view_tentative tentative;
     struct replica_view_leftover leftover;
     struct replica_view_unfinished_report unfinished;
-    bool is_blocked_by_hold;       /* replica_view_unfinished_is_blocking */
+    struct view_killed { /* view_abandoned.c: what was set aside since the view was loaded */
+        struct replica_path_set moved;
+        struct replica_path_set torn; /* the last such file of a shared view, if any */
+        struct replica_stamp torn_base;
+    } killed;
+    struct view_removals removals;
+    struct replica_list moved_files; /* view_previous.c; the unfinished ones of the rename under way */
     bool has_frozen_abandoned;     /* replica_view_unfinished_needs_condition */
     unsigned finished_generations; /* begun for replica_view_unfinished_keep_finished since the last freeze */
-    bool are_removals_stored;      /* No dirty removal has come since view_withhold_store_removals. */
     bool may_have_abandoned;       /* view_abandoned.c */
-    uint64_t removals_since_ms;    /* when a commit first withheld the present removals; 0: none has */
     uint64_t kept;                 /* replica_view_shared_kept */
     struct replica_path_set replaced; /* replica_view_shared_replaced */
     uint64_t selected;                /* Not 0: a commit takes the generations up to this one only. */
@@ -234,14 +250,8 @@ struct view_origin {
 /* The hlc of a new file, which has nothing of the version that it replaces. */
 #define VIEW_ORIGIN_NEW UINT64_MAX
 
-/* Why a commit may withhold a record (replica/view_unfinished.h). view_record.c has their stored forms. */
-enum view_wait {
-    VIEW_WAIT_NONE,
-    VIEW_WAIT_UNFINISHED,
-    VIEW_WAIT_ABANDONED,
-    VIEW_WAIT_REMOVAL,        /* The tombstone is not the old name of something that was moved. */
-    VIEW_WAIT_STORED_REMOVAL, /* Such a removal was waiting when a file was abandoned. */
-};
+/* The mark of a file (replica/view_unfinished.h). */
+enum view_wait { VIEW_WAIT_NONE, VIEW_WAIT_UNFINISHED, VIEW_WAIT_ABANDONED };
 
 /* An overlay record. bytes back the entry and the origin. The tombstone of a directory keeps its entry; so does that of a
  * file that was moved away, if the volume has its bytes: should nobody have them any more, the move is undone
@@ -260,6 +270,8 @@ struct view_record {
     /* Not 0: it is a write (replica/view_shared.h), and this is one more than the snapshot of the file's first write. */
     uint64_t write_since;
     enum view_wait wait;
+    bool is_torn;           /* The abandoned file has the mark REPLICA_VIEW_MARK_TORN. */
+    uint64_t removal_round; /* Not 0: the removal was trailing in that round (view_removals.c). */
     struct view_origin origin;
     struct replica_entry entry;
 };
@@ -319,6 +331,9 @@ bool view_lookup_is_fresh(struct replica_view *view, struct replica_path full);
 bool view_has_overlay(const struct replica_view *view);
 /* How many names the object has, overlay and snapshot together. */
 int view_links_count(struct replica_view *view, const struct replica_id *object, uint32_t *ret_n);
+/* Adds its names inside the view's sub-path, relative to that. Errors: also LIMIT. */
+int view_links_list(struct replica_view *view, const struct replica_id *object,
+                    struct replica_path_set *names);
 /* The whole path that an alias stands for, into ret_text. Errors: NOTFOUND: path is not an alias. */
 int view_lookup_alias_base(struct replica_view *view, struct replica_path full,
                            char ret_text[REPLICA_PATH_MAX + 1],

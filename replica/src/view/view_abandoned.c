@@ -23,15 +23,13 @@ static struct abandoned_key abandoned_key_of(const struct replica_view *view)
     return key;
 }
 
-int view_abandoned_note(struct replica_view *view, struct replica_kv_batch *log)
+void view_abandoned_note(struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct abandoned_key key = abandoned_key_of(view);
 
     view->may_have_abandoned = true;
     if (!REPLICA_MUTANT(ABANDONED_FORGET_AT_RESTART))
         replica_kv_batch_put(log, &key, sizeof key, "", 0);
-
-    return REPLICA_MUTANT(ABANDONED_WITHOUT_REMOVALS) ? 0 : view_withhold_store_removals(view, log);
 }
 
 int view_abandoned_load(struct replica_view *view)
@@ -53,6 +51,12 @@ void view_abandoned_clear(struct replica_view *view, struct replica_kv_batch *lo
     if (view->may_have_abandoned)
         replica_kv_batch_delete(log, &key, sizeof key);
     view->may_have_abandoned = false;
+}
+
+void view_abandoned_close(struct replica_view *view)
+{
+    replica_path_set_close(&view->killed.moved);
+    replica_path_set_close(&view->killed.torn);
 }
 
 /* The search */
@@ -124,6 +128,44 @@ int view_abandoned_is_superseded(const struct view_change *change, bool *ret_is)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* A shared view has its files set aside at once, so their marks cannot tell later that a save has failed. */
+
+int view_abandoned_remember_torn(struct replica_view *view, struct replica_path path)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct view_change change = {.view = view};
+    uint64_t oldest = 0;
+
+    int rv = view_unfinished_find_target(view, path, text, &change.name);
+    if (rv == 0)
+        rv = view_select_read_change(&change, &oldest);
+
+    if (rv == 0 && oldest != 0 && change.newest.is_torn) {
+        replica_path_set_close(&view->killed.torn);
+        view->killed.torn_base = change.base;
+        rv = replica_path_set_add(&view->killed.torn, path);
+    }
+
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}
+
+int view_abandoned_list_torn(struct replica_view *view, struct replica_path_set *paths)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct view_change change = {.view = view, .base = view->killed.torn_base};
+    bool is_saved_again = false;
+    if (view->killed.torn.n == 0)
+        return 0;
+
+    const struct replica_path path = replica_path_set_at(&view->killed.torn, 0);
+    int rv = view_unfinished_find_target(view, path, text, &change.name);
+    if (rv == 0)
+        rv = view_abandoned_is_superseded(&change, &is_saved_again);
+    return rv != 0 || is_saved_again ? rv : replica_path_set_add(paths, path);
+}
+
 /* Setting them aside */
 
 static int move_files(struct replica_view *view, const struct replica_path_set *set,
@@ -150,19 +192,20 @@ int view_abandoned_set_aside(struct replica_view *view, const struct replica_pat
     struct replica_path parent, name;
     assert(paths->n > 0);
 
-    int rv = move_files(view, paths, &report, log);
+    /* The removed files may be the last complete checkpoint. The move would release them. */
+    int rv = view_removals_undo(view, paths, log, &report.removals_n);
+    if (rv == 0)
+        rv = move_files(view, paths, &report, log);
     if (rv != 0)
         return rv;
     if (report.files_n == 0)
         return REPLICA_E_NOTFOUND;
 
-    /* The removed files may be the last complete checkpoint. */
-    rv = view_withhold_undo_removals(view, log, &report.removals_n);
-    if (rv != 0)
-        return rv;
-
     replica_path_split(replica_path_set_at(paths, 0), &parent, &name);
     snprintf(report.first, sizeof report.first, "%.*s", (int)name.size, name.text);
+    for (size_t i = 0; i < paths->n && view->killed.moved.n < REPLICA_VIEW_UNFINISHED_NAMED_MAX; i++)
+        (void)replica_path_set_add(&view->killed.moved, replica_path_set_at(paths, i));
+
     view->unfinished = report;
     view->views->has_unfinished_report = true;
     return 0;

@@ -37,7 +37,6 @@ static void freeze(struct replica_view *view, uint64_t high, const struct replic
     if (view->move != NULL && (view->stage <= view->generation || view->move->passed))
         view->move->stale = true;
     view_unseen_freeze(view);
-    view->removals_since_ms = 0;
     view->finished_generations = 0;
     memset(&view->frozen, 0, sizeof view->frozen);
     view->frozen.low = view->dirty_low;
@@ -400,7 +399,6 @@ int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch 
     assert(view->info.commit != REPLICA_COMMIT_NONE);
     view_ops_free(view);
     view_unseen_thaw(view);
-    view->are_removals_stored = false;
     view->dirty_low = view->frozen.low;
     view->info.dirty += view->info.committing;
     view->info.commit = REPLICA_COMMIT_NONE;

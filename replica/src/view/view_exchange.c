@@ -4,7 +4,7 @@
  * the view cannot note another graft. Else it moves by grafts (view_graft.c), in one batch. Of two
  * directories, one goes by way of a third name that nobody has: each graft then moves what the view showed
  * right before it, and a commit that cannot hold all of them leaves out nothing. */
-#include "view/view.h"
+#include "view/view_unfinished.h"
 
 #include "replica/error.h"
 
@@ -104,7 +104,7 @@ static int exchange_whole(struct replica_view *view, const struct side *a, const
 static int exchange(struct replica_view *view, const struct side *a, const struct side *b, size_t max,
                     struct replica_kv_batch *log)
 {
-    bool whole;
+    bool whole, has_unfinished = false;
     int rv;
     assert(view->stage == 0);
     if (is_directory(b) && !is_directory(a))
@@ -119,9 +119,13 @@ static int exchange(struct replica_view *view, const struct side *a, const struc
             view_graft_fits(view, a->full, b->full.size > WAY_SIZE_MAX ? b->full.size : WAY_SIZE_MAX, &whole);
     if (rv == 0 && whole && is_directory(b))
         rv = view_graft_fits(view, b->full, a->full.size, &whole);
+    if (rv == 0 && whole)
+        rv = view_unfinished_is_below(view, a->full, &has_unfinished);
+    if (rv == 0 && whole && !has_unfinished)
+        rv = view_unfinished_is_below(view, b->full, &has_unfinished);
     if (rv != 0)
         return rv;
-    return whole && view_graft_record_has_place(view, GRAFTS_MAX)
+    return whole && !has_unfinished && view_graft_record_has_place(view, GRAFTS_MAX)
                ? exchange_whole(view, a, b, log)
                : view_stage_begin(view, a->full, b->full, &a->shown, &b->shown, log);
 }
@@ -140,7 +144,9 @@ int replica_view_exchange(struct replica_view *view, struct replica_path a, stru
     if (rv != 0)
         return rv;
     if (view->stage != 0)
-        return view_stage_go_on(view, first.full, second.full, true, max > 0 ? max : VIEW_LOOKS_MAX, log);
+        return view_previous_end_move(
+            view, view_stage_go_on(view, first.full, second.full, true, max > 0 ? max : VIEW_LOOKS_MAX, log),
+            log);
     replica_version_init(&first.shown);
     replica_version_init(&second.shown);
     rv = look_up_side(view, a, &first, log);
@@ -155,5 +161,5 @@ int replica_view_exchange(struct replica_view *view, struct replica_path a, stru
         rv = exchange(view, &first, &second, max, log);
     replica_version_close(&first.shown);
     replica_version_close(&second.shown);
-    return rv;
+    return view_previous_end_move(view, rv, log);
 }

@@ -15,6 +15,8 @@ struct count {
     char *
         text; /* REPLICA_PATH_MAX + 1 bytes for the first name inside the view's sub-path; NULL: not wanted */
     size_t text_n;
+    struct replica_path_set *names; /* gets all such names; NULL: not wanted */
+    int names_code;
 };
 
 static void add_name(struct count *count, struct replica_path full)
@@ -27,6 +29,9 @@ static void add_name(struct count *count, struct replica_path full)
     if (count->text != NULL && replica_tag_of_tree(sub, &tree, &below))
         replica_tag_store_name_in(&tree, full, text, &full);
     count->n++;
+    if (count->names != NULL && count->names_code == 0 && replica_path_is_below(full, sub))
+        count->names_code = replica_path_set_add(
+            count->names, (struct replica_path){full.text + skipped, full.size - skipped});
     if (count->text == NULL || count->text_n > 0 || !replica_path_is_below(full, sub))
         return;
     count->text_n = full.size - skipped;
@@ -186,6 +191,14 @@ int view_links_count(struct replica_view *view, const struct replica_id *object,
     const int rv = count_all(&count);
     *ret_n = count.n;
     return rv;
+}
+
+int view_links_list(struct replica_view *view, const struct replica_id *object,
+                    struct replica_path_set *names)
+{
+    struct count count = {.view = view, .object = object, .names = names};
+    const int rv = count_all(&count);
+    return rv != 0 ? rv : count.names_code;
 }
 
 int replica_view_links_find(struct replica_view *view, const struct replica_id *object, char *ret_text,

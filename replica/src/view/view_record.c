@@ -27,29 +27,18 @@ int view_record_decode(const uint8_t *data, size_t n, struct view_record *record
     record->kept = record->derived = false;
     record->write_since = 0;
     record->wait = VIEW_WAIT_NONE;
+    record->is_torn = false;
+    record->removal_round = 0;
     record->origin = (struct view_origin){0};
     return REPLICA_RECORD_DECODE(record->bytes.data, n, view_record_code, record);
 }
 
-/* Releases 0.4 and 0.5 call a store damaged if a record has further items. A wait is therefore stored where they
- * ignore it: at the end of a file's entry, or as one of these hlcs in the origin of a tombstone, which has none. */
-#define REMOVAL_HLC        1
-#define STORED_REMOVAL_HLC 2
-
-static uint64_t hlc_of_origin(const struct view_record *record)
-{
-    if (record->tombstone && record->wait == VIEW_WAIT_REMOVAL)
-        return REMOVAL_HLC;
-    if (record->tombstone && record->wait == VIEW_WAIT_STORED_REMOVAL)
-        return STORED_REMOVAL_HLC;
-    return record->origin.hlc;
-}
-
+/* Earlier releases call a store damaged if a record has further items. So a mark is stored at the end of its file's
+ * entry, and the round of a removal as the hlc of an origin, which a tombstone does not have. */
 static void code_optional_items(struct replica_codec *c, struct view_record *record)
 {
-    const bool is_removal = record->tombstone && record->wait != VIEW_WAIT_NONE;
-    const bool has_origin = is_removal || view_origin_is_set(&record->origin);
-    uint64_t hlc = hlc_of_origin(record);
+    const bool has_origin = record->removal_round != 0 || view_origin_is_set(&record->origin);
+    uint64_t *hlc = record->tombstone ? &record->removal_round : &record->origin.hlc;
 
     if (replica_codec_has_more(c, record->kept || record->write_since != 0 || has_origin))
         replica_codec_bool(c, &record->kept);
@@ -59,30 +48,24 @@ static void code_optional_items(struct replica_codec *c, struct view_record *rec
         return;
 
     replica_codec_str(c, &record->origin.path.text, &record->origin.path.size, REPLICA_PATH_MAX);
-    replica_codec_uint(c, &hlc, UINT64_MAX);
-    if (!replica_codec_is_decoding(c))
-        return;
-
-    if (record->tombstone && hlc == REMOVAL_HLC)
-        record->wait = VIEW_WAIT_REMOVAL;
-    else if (record->tombstone && hlc == STORED_REMOVAL_HLC)
-        record->wait = VIEW_WAIT_STORED_REMOVAL;
-    else
-        record->origin.hlc = hlc;
+    replica_codec_uint(c, hlc, UINT64_MAX);
 }
 
 void view_record_code(struct replica_codec *c, struct view_record *record)
 {
     struct entry_mark mark = {.is_unfinished = record->wait == VIEW_WAIT_UNFINISHED,
-                              .is_abandoned = record->wait == VIEW_WAIT_ABANDONED};
+                              .is_abandoned = record->wait == VIEW_WAIT_ABANDONED,
+                              .is_torn = record->is_torn};
 
     replica_codec_begin(c);
     replica_codec_bool(c, &record->tombstone);
     replica_codec_uint(c, &record->base_generation, UINT64_MAX);
     replica_codec_stamp(c, &record->base);
     entry_code_with_mark(c, &record->entry, &mark);
-    if (mark.is_unfinished && replica_codec_is_decoding(c))
+    if (mark.is_unfinished && replica_codec_is_decoding(c)) {
         record->wait = mark.is_abandoned ? VIEW_WAIT_ABANDONED : VIEW_WAIT_UNFINISHED;
+        record->is_torn = mark.is_abandoned && mark.is_torn;
+    }
 
     code_optional_items(c, record);
     replica_codec_end_exact(c);
@@ -422,29 +405,52 @@ struct record_change {
     bool tombstone, kept;
     struct replica_path from; /* not empty: the file moves here from that path */
     bool continues;           /* The entry is the same file as the one at the target. */
-    enum view_wait wait;
+    bool may_trail;           /* The tombstone is a plain removal (replica/view_removals.h). */
 };
 
-/* An unfinished file keeps its mark when it is changed or moved. beneath: what the overlay has at the target, or NULL. */
-static int find_wait(struct replica_view *view, const struct record_change *change,
-                     const struct view_record *beneath, enum view_wait *ret_wait)
+static void copy_mark(const struct view_record *from, struct view_record *to)
 {
-    *ret_wait = change->wait;
+    to->wait = from->wait;
+    to->is_torn = from->is_torn;
+}
+
+/* The second half of an exchange finds the first one's file at its source. */
+static bool has_data_of(const struct view_record *record, const struct replica_entry *entry)
+{
+    const struct replica_blob *blob = &record->entry.blob;
+    return blob->kind == entry->blob.kind &&
+           (blob->kind != REPLICA_BLOB_DRAFT || blob->draft == entry->blob.draft);
+}
+
+/* An unfinished file keeps its mark when it is changed or moved. beneath: what the overlay has at the target, or NULL. */
+static int inherit_mark(struct replica_view *view, const struct record_change *change,
+                        const struct view_record *beneath, struct view_record *record)
+{
     if (change->tombstone || change->entry->kind != REPLICA_KIND_FILE)
         return 0;
 
     if (change->continues && beneath != NULL && view_unfinished_is_marked(view, beneath))
-        *ret_wait = beneath->wait;
+        copy_mark(beneath, record);
     if (change->from.size == 0)
         return 0;
 
     const struct replica_target_name from = view_name_of(change->from);
     struct view_record source = {0};
-    const int rv = view_record_find(view, &from, &source);
-    if (rv == 0 && view_unfinished_is_marked(view, &source))
-        *ret_wait = source.wait;
+    int rv = view_record_find(view, &from, &source);
+    if (rv == 0 && view_unfinished_is_marked(view, &source) && has_data_of(&source, change->entry)) {
+        copy_mark(&source, record);
+        rv = view_previous_note_move(view, &from, &source, change->name, record->generation);
+    }
+
     view_record_close(&source);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static enum view_removals_event event_of(const struct record_change *change)
+{
+    if (change->may_trail)
+        return VIEW_REMOVALS_REMOVE;
+    return change->tombstone || change->from.size > 0 ? VIEW_REMOVALS_OTHER : VIEW_REMOVALS_WRITE;
 }
 
 /* beneath: what the overlay has at the target, or NULL. */
@@ -475,7 +481,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     int rv = find_origin(view, change, found == 0 ? &beneath : NULL, &origin);
     record.write_since = find_write_since(view, found == 0 ? &beneath : NULL);
     if (rv == 0)
-        rv = find_wait(view, change, found == 0 ? &beneath : NULL, &record.wait);
+        rv = inherit_mark(view, change, found == 0 ? &beneath : NULL, &record);
     if (rv == 0)
         rv = set_entry(view, change->entry, &record);
     if (rv == 0)
@@ -485,6 +491,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;
     if (rv == 0 && !*ret_added) /* what this generation already says about the target goes: its indexes too */
         view_index(view, &overlay, generation, &beneath.entry, false, log);
+    if (rv == 0)
+        view_removals_note(view, event_of(change), change->name, found == 0 ? &beneath : NULL, &record, log);
     const bool existed = found == 0 ? !beneath.tombstone : !replica_stamp_is_zero(&record.base);
     view_record_close(&beneath);
     if (rv != 0)
@@ -550,10 +558,8 @@ int view_record_continue(struct replica_view *view, const struct replica_target_
 int view_record_remove(struct replica_view *view, const struct replica_target_name *name,
                        const struct replica_entry *directory, struct replica_kv_batch *log)
 {
-    const struct record_change change = {name, directory, .tombstone = true, .wait = VIEW_WAIT_REMOVAL};
-
-    view->are_removals_stored = false;
-    return put_newest(view, &change, log);
+    return put_newest(view, &(struct record_change){name, directory, .tombstone = true, .may_trail = true},
+                      log);
 }
 
 int view_record_stage(struct replica_view *view, const struct replica_target_name *name, bool tombstone,

@@ -87,7 +87,7 @@ static int move_directory(struct replica_view *view, struct replica_path from, s
     int rv = view_stage_is_too_large(view, from, max, &whole);
     if (rv == 0 && whole)
         rv = view_graft_fits(view, from, to.size, &whole);
-    if (rv == 0 && whole && !(view->info.options.flags & REPLICA_VIEW_SHARED))
+    if (rv == 0 && whole)
         rv = view_unfinished_is_below(view, from, &has_unfinished);
     if (rv != 0)
         return rv;
@@ -149,6 +149,8 @@ int replica_view_rename(struct replica_view *view, struct replica_path from, str
     if (rv != 0)
         return rv;
     if (view->stage != 0)
-        return view_stage_go_on(view, from_full, to_full, false, piece, log);
-    return start_rename(view, from, to, from_full, to_full, max, log);
+        rv = view_stage_go_on(view, from_full, to_full, false, piece, log);
+    else
+        rv = start_rename(view, from, to, from_full, to_full, max, log);
+    return view_previous_end_move(view, rv, log);
 }

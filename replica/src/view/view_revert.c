@@ -201,12 +201,7 @@ static int revert_name(const struct revert *revert, struct replica_kv_batch *log
         return replica_view_put_back(revert->view, revert->path, &revert->committed, log);
     }
 
-    /* The save before an unfinished one may be complete, and still wait for its commit. */
-    int rv = view_withhold_uncover_finished(revert->view, &revert->name, log);
-    if (rv != REPLICA_E_NOTFOUND)
-        return rv;
-
-    rv = view_write_end_object(revert->view, &revert->shown, log);
+    int rv = view_write_end_object(revert->view, &revert->shown, log);
     if (rv == 0)
         rv = view_record_forget_dirty(revert->view, &revert->name, log);
     if (rv != 0 || !is_linked(&revert->committed))
@@ -237,6 +232,19 @@ static int revert_linked(const struct revert *revert, struct replica_kv_batch *l
     return view_record_forget_dirty(revert->view, &revert->name, log);
 }
 
+static int revert_records(const struct revert *revert, struct replica_kv_batch *log)
+{
+    const struct replica_target_name target =
+        is_linked(&revert->shown) ? object_name(&revert->shown) : revert->name;
+
+    /* The save before an unfinished one may be complete, and still wait for its commit. */
+    const int rv = view_withhold_uncover_finished(revert->view, &target, log);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+
+    return is_linked(&revert->shown) ? revert_linked(revert, log) : revert_name(revert, log);
+}
+
 int view_revert_file(struct replica_view *view, struct replica_path path, struct replica_kv_batch *log)
 {
     struct revert revert;
@@ -244,7 +252,7 @@ int view_revert_file(struct replica_view *view, struct replica_path path, struct
 
     int rv = open_revert(view, path, &revert);
     if (rv == 0) {
-        rv = is_linked(&revert.shown) ? revert_linked(&revert, log) : revert_name(&revert, log);
+        rv = revert_records(&revert, log);
         if (view->move != NULL)
             view->move->stale = true;
         view->undone++;

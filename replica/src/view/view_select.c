@@ -5,6 +5,7 @@
 #include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
+#include "view/view_unfinished.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -75,13 +76,15 @@ bool replica_view_select_matches(const struct replica_view *view, const struct r
 
 /* The name through which a file with hard links was written goes with its object. A pick that names the file knows better
  * whether it appends than a pick of everything. */
-static bool is_picked(struct view_change *change)
+static bool is_picked(struct view_change *change, bool is_held)
 {
     const struct replica_view_selection *selection = change->selection;
     const struct replica_entry *entry = &change->newest.entry;
     bool picked = false, is_named = false;
     for (size_t i = 0; i < selection->picks_n; i++) {
         const struct replica_view_pick *pick = &selection->picks[i];
+        if (is_held && pick->spares_saves)
+            continue;
         if (replica_view_select_matches(change->view, pick, &change->name) ||
             (entry->kind == REPLICA_KIND_LINK && replica_id_equal(&entry->object, &pick->object))) {
             picked = true;
@@ -110,14 +113,15 @@ static bool is_grafted(const struct view_change *change)
     return false;
 }
 
-bool view_select_is_movable(const struct view_change *change)
+/* Whether the records can move into a later generation. */
+static bool is_movable(const struct view_change *change)
 {
     return change->has_base && !is_grafted(change);
 }
 
 bool view_select_may_stay(const struct view_change *change)
 {
-    return change->is_write && view_select_is_movable(change);
+    return change->is_write && is_movable(change);
 }
 
 static bool has_uploaded(const struct view_change *change)
@@ -135,14 +139,10 @@ static bool has_draft_above_upload(const struct view_change *change)
 }
 
 /* An uploaded version goes below the newest generation, where no write replaces it. */
-int view_select_leave_out(struct view_change *change)
+int view_select_put_later(struct view_change *change)
 {
     struct replica_view *view = change->view;
     struct view_record *record = &change->newest;
-    const int rv = view_record_forget_dirty(view, &change->name, change->log);
-    assert(change->has_base);
-    if (rv != 0)
-        return rv;
     record->generation = view->generation - has_uploaded(change);
     record->base = change->base;
     record->base_generation = 0;
@@ -153,6 +153,13 @@ int view_select_leave_out(struct view_change *change)
         (record->kept || !replica_stamp_is_zero(&record->base)))
         view->bases.unknown_generation = view->generation;
     return view_record_write(view, &change->name, record, change->log);
+}
+
+int view_select_leave_out(struct view_change *change)
+{
+    assert(change->has_base);
+    const int rv = view_record_forget_dirty(change->view, &change->name, change->log);
+    return rv != 0 ? rv : view_select_put_later(change);
 }
 
 /* Replaces the target's records by two, as if the draft had begun while a commit of the uploaded version was in flight. Both get the
@@ -175,7 +182,7 @@ static int split_uploaded(struct view_change *change, uint64_t generation)
     draft->write_since = view->info.options.snapshot + 1;
     int rv = view_record_forget_dirty(view, &change->name, change->log);
     view->info.dirty += 2;
-    if (uploaded.kept || !replica_stamp_is_zero(&uploaded.base)) /* as in view_select_leave_out */
+    if (uploaded.kept || !replica_stamp_is_zero(&uploaded.base)) /* as in view_select_put_later */
         view->bases.unknown_generation = view->generation;
     if (rv == 0)
         rv = view_record_write(view, &change->name, &uploaded, change->log);
@@ -209,7 +216,7 @@ static bool awaits_quota(const struct view_change *change)
         return false;
     if (view->tentative.low != 0 && record->generation >= view->tentative.low)
         return false;
-    if (!view_select_is_movable(change) || !replica_view_quota_find(view, &quota))
+    if (!is_movable(change) || !replica_view_quota_find(view, &quota))
         return false;
 
     /* No pick can name a file outside the view's root, which is therefore no write. */
@@ -228,13 +235,31 @@ static bool awaits_quota(const struct view_change *change)
     return true;
 }
 
+/* The mount may know a linked file under any of its names, but only new text lacks a mark. */
+static bool is_held(const struct view_change *change)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+    const struct replica_path_set *held = change->held;
+
+    if (held->n == 0 || change->newest.tombstone || REPLICA_MUTANT(UNLOCK_TAKES_SAVES))
+        return false;
+    if (view_unfinished_is_marked(change->view, &change->newest))
+        return true;
+
+    const bool is_outside = change->name.target == REPLICA_TARGET_PATH &&
+                            !replica_path_is_below(change->name.path, change->view->info.options.sub);
+    return !is_outside && view_unfinished_find_path(change->view, &change->name, text, &path) == 0 &&
+           replica_path_set_covers(held, held->n, path);
+}
+
 static int decide(struct view_change *change, uint64_t high)
 {
     if (awaits_quota(change))
         return view_select_leave_out(change);
 
     const bool may_stay = view_select_may_stay(change);
-    bool stays = !is_picked(change) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
+    bool stays = !is_picked(change, is_held(change)) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
     change->appends = change->appends && may_stay;
     const int rv = stays ? 0 : view_merge(change, high, &stays);
     if (rv != 0 || !may_stay || !has_draft_above_upload(change))
@@ -270,43 +295,56 @@ static int skip_empty_generations(struct replica_view *view, uint64_t high)
 }
 
 /* A target that has only tentative records is based on the snapshot, so these generations need no visit. */
-static int divide(struct replica_view *view, const struct replica_view_selection *selection, uint64_t high,
-                  struct replica_kv_batch *log)
+static int divide(struct view_change change, uint64_t high)
 {
+    const struct replica_view *view = change.view;
     const uint64_t last = view->tentative.low != 0 ? view->tentative.low - 1 : high;
     struct map_key first;
     view_index_generation_key(view, view->dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= last)
-        scan.rv =
-            visit_record((struct view_change){.view = view, .selection = selection, .log = log}, &scan, high);
+        scan.rv = visit_record(change, &scan, high);
     return replica_scan_end(&scan);
+}
+
+/* The search for the held files costs as much as the mount has open, so only a pick that needs it pays. */
+static int find_held(struct replica_view *view, const struct replica_view_selection *selection,
+                     struct replica_kv_batch *log, struct replica_view_writers *writers)
+{
+    for (size_t i = 0; i < selection->picks_n; i++)
+        if (selection->picks[i].spares_saves)
+            return view_unfinished_find_writers(view, REPLICA_COMMIT_TIMER, log, writers);
+    return 0;
 }
 
 int replica_view_select(struct replica_view *view, const struct replica_view_selection *selection,
                         struct replica_kv_batch *log)
 {
-    const uint64_t high = view->generation;
-    int rv = 0;
+    const uint64_t high = view->generation - view->tentative.has_unfinished;
+    struct replica_view_writers writers = {0};
     assert(view->info.options.flags & REPLICA_VIEW_SHARED);
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     assert(view->tentative.low == 0 || view->tentative.high == UINT64_MAX);
+    int rv = find_held(view, selection, log, &writers);
     for (size_t i = 0; i < selection->picks_n && rv == 0; i++)
         rv = view_shared_find_object(view, selection->picks[i].path, &selection->picks[i].object);
     if (view->move != NULL)
         view->move->stale = true; /* It has staged records as they are now. */
     if (view->tentative.low != 0)
-        view->tentative.high = view->stage > high ? view->stage : high;
+        view->tentative.high = view->stage > view->generation ? view->stage : view->generation;
     view_part_begin_generation(view);
     if (selection->is_uploaded != NULL) /* Uploaded versions that stay out get the generation in between. */
         view_part_begin_generation(view);
     view->selected = high;
     if (rv == 0)
-        rv = divide(view, selection, high, log);
+        rv = divide(
+            (struct view_change){.view = view, .selection = selection, .held = &writers.files, .log = log},
+            high);
     if (rv == 0)
         rv = skip_empty_generations(view, high);
     view_lookup_forget_all(view);
     view_save(view, log);
+    replica_path_set_close(&writers.files);
     return rv;
 }
 

@@ -1,4 +1,4 @@
-/* What view_select.c, view_merge.c, view_withhold.c and identity_writes.c share. */
+/* What view_select.c, view_merge.c, view_unfinished.h and identity_writes.c share. */
 #ifndef REPLICA_SRC_VIEW_SELECT_H
 #define REPLICA_SRC_VIEW_SELECT_H
 
@@ -9,6 +9,7 @@
 struct view_change {
     struct replica_view *view;
     const struct replica_view_selection *selection;
+    const struct replica_path_set *held; /* with a selection: the files that are being saved */
     struct replica_kv_batch *log;
     struct replica_target_name name;
     struct view_record newest;
@@ -23,12 +24,12 @@ struct view_change {
 
 /* Reads the records of change->name. *ret_oldest: the generation of the oldest one; 0: there is none. */
 int view_select_read_change(struct view_change *change, uint64_t *ret_oldest);
-/* Whether the records can move into a later generation. They cannot if a graft has moved or removed their directory. */
-bool view_select_is_movable(const struct view_change *change);
 /* Whether the change is a write on which no other record depends. */
 bool view_select_may_stay(const struct view_change *change);
 /* Replaces the target's records by one in the newest generation. */
 int view_select_leave_out(struct view_change *change);
+/* Writes the newest record into the newest generation, with the base of all. The caller has deleted them. */
+int view_select_put_later(struct view_change *change);
 
 /* Merges a change that the commit takes with the snapshot, and writes missing directories into generation `high`.
  * *ret_stays: the change has diverged, and must stay out of the commit. */

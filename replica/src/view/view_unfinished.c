@@ -128,8 +128,11 @@ static int write_mark(struct replica_view *view, struct draft_record *draft, enu
 {
     static const enum view_wait WAITS[] = {[REPLICA_VIEW_MARK_NONE] = VIEW_WAIT_NONE,
                                            [REPLICA_VIEW_MARK_UNFINISHED] = VIEW_WAIT_UNFINISHED,
-                                           [REPLICA_VIEW_MARK_ABANDONED] = VIEW_WAIT_ABANDONED};
-    if (draft->record.wait == WAITS[mark])
+                                           [REPLICA_VIEW_MARK_ABANDONED] = VIEW_WAIT_ABANDONED,
+                                           [REPLICA_VIEW_MARK_TORN] = VIEW_WAIT_ABANDONED};
+
+    /* A torn file stays so while another program continues it. */
+    if (draft->record.wait == WAITS[mark] && mark != REPLICA_VIEW_MARK_TORN)
         return 0;
 
     /* A program has completed the file, but its beginning is older than the other version. */
@@ -143,6 +146,7 @@ static int write_mark(struct replica_view *view, struct draft_record *draft, enu
     if (view->move != NULL)
         view->move->stale = true; /* It may have staged a copy of the record. */
     draft->record.wait = WAITS[mark];
+    draft->record.is_torn = mark == REPLICA_VIEW_MARK_TORN;
     return view_record_write(view, &draft->name, &draft->record, log);
 }
 
@@ -156,8 +160,8 @@ int replica_view_unfinished_mark(struct replica_view *view, struct replica_path 
         rv = write_mark(view, &draft, mark, log);
     view_record_close(&draft.record);
 
-    if (rv == 0 && mark == REPLICA_VIEW_MARK_ABANDONED)
-        rv = view_abandoned_note(view, log);
+    if (rv == 0 && (mark == REPLICA_VIEW_MARK_ABANDONED || mark == REPLICA_VIEW_MARK_TORN))
+        view_abandoned_note(view, log);
     return rv;
 }
 
@@ -309,6 +313,27 @@ int replica_view_unfinished_list_abandoned(struct replica_view *view, struct rep
     return view_abandoned_each(view, add_path, paths);
 }
 
+static int add_if_torn(const struct view_change *change, struct replica_path path, void *paths)
+{
+    return change->newest.is_torn ? replica_path_set_add(paths, path) : 0;
+}
+
+int replica_view_unfinished_list_torn(struct replica_view *view, struct replica_path_set *paths)
+{
+    const int rv = view_abandoned_each(view, add_if_torn, paths);
+    return rv != 0 ? rv : view_abandoned_list_torn(view, paths);
+}
+
+/* A new file with hard links is gone only with its last name. */
+static int add_names(const struct view_change *change, struct replica_path path,
+                     struct replica_path_set *paths)
+{
+    const int rv = replica_path_set_add(paths, path);
+    if (rv != 0 || change->name.target != REPLICA_TARGET_OBJECT)
+        return rv;
+    return view_links_list(change->view, &change->name.object, paths);
+}
+
 struct abandoning {
     const struct replica_path_set *held;
     struct replica_kv_batch *log;
@@ -327,7 +352,6 @@ static int abandon_unless_held(struct replica_view *view, const struct replica_t
     if (rv != 0 || replica_path_set_covers(abandoning->held, abandoning->held->n, path))
         return rv;
 
-    /* A file that was abandoned earlier has its removals already. Later ones did not wait for it. */
     rv = find_draft_record(view, path, &draft);
     if (rv == 0 && draft.record.wait == VIEW_WAIT_UNFINISHED) {
         abandoning->is_found = true;
@@ -345,22 +369,8 @@ static int abandon_unclaimed(struct replica_view *view, const struct replica_vie
     struct abandoning abandoning = {.held = &writers->files, .log = log};
 
     const int rv = each_unfinished(view, abandon_unless_held, &abandoning);
-    if (rv != 0 || !abandoning.is_found)
-        return rv;
-    return view_abandoned_note(view, log);
-}
-
-int replica_view_unfinished_set_aside(struct replica_view *view, uint64_t time_ms,
-                                      struct replica_kv_batch *log)
-{
-    struct replica_path_set paths = {0};
-    assert(view->info.commit == REPLICA_COMMIT_NONE);
-
-    int rv = replica_view_unfinished_list_abandoned(view, &paths);
-    if (rv == 0 && paths.n > 0)
-        rv = view_abandoned_set_aside(view, &paths, time_ms, log);
-
-    replica_path_set_close(&paths);
+    if (abandoning.is_found)
+        view_abandoned_note(view, log);
     return rv;
 }
 
@@ -371,6 +381,8 @@ int replica_view_unfinished_set_file_aside(struct replica_view *view, struct rep
 
     int rv = replica_path_set_add(&paths, path);
     if (rv == 0)
+        rv = view_abandoned_remember_torn(view, path);
+    if (rv == 0)
         rv = view_abandoned_set_aside(view, &paths, time_ms, log);
 
     replica_path_set_close(&paths);
@@ -380,6 +392,11 @@ int replica_view_unfinished_set_file_aside(struct replica_view *view, struct rep
 const struct replica_view_unfinished_report *replica_view_unfinished_report(const struct replica_view *view)
 {
     return &view->unfinished;
+}
+
+const struct replica_path_set *replica_view_unfinished_moved(const struct replica_view *view)
+{
+    return &view->killed.moved;
 }
 
 const struct replica_view *replica_view_unfinished_next_report(struct replica_views *views)
@@ -403,11 +420,19 @@ void replica_view_unfinished_set_hook(struct replica_views *views, struct replic
     views->writers_hook = hook;
 }
 
+int view_unfinished_find_writers(struct replica_view *view, enum replica_commit_cause cause,
+                                 struct replica_kv_batch *log, struct replica_view_writers *writers)
+{
+    struct replica_view_writers_hook *hook = view->views->writers_hook;
+    return hook == NULL ? 0 : hook->find(hook, view, cause, log, writers);
+}
+
 /* The abandoned files, by what a commit does with them. */
 struct review {
     enum replica_commit_cause cause;
     const struct replica_view_writers *writers;
     bool has_ended; /* the mount that has shown them */
+    struct replica_path_set continued; /* A living program is completing them. */
     struct replica_path_set staying, leaving;
 };
 
@@ -417,27 +442,51 @@ static int review_file(const struct view_change *change, struct replica_path pat
     const struct replica_path_set *held = &review->writers->files;
     bool is_superseded = false;
 
-    /* Another program is completing the file. Its close decides, because a copy would take its draft away. */
+    /* Its close decides, because a copy would take the program's draft away. */
     if (replica_path_set_covers(held, held->n, path))
-        return replica_path_set_add(&review->staying, path);
+        return replica_path_set_add(&review->continued, path);
 
     /* Nothing could publish the file any more, and it hides the newer version from its mount. */
     const int rv = view_abandoned_is_superseded(change, &is_superseded);
     if (rv != 0)
         return rv;
     if (is_superseded && !REPLICA_MUTANT(ABANDONED_HIDES_NEWER))
-        return replica_path_set_add(&review->leaving, path);
+        return add_names(change, path, &review->leaving);
 
-    /* The caller wants every file as it is. */
-    if (review->cause == REPLICA_COMMIT_REQUESTED)
-        return replica_path_set_add(&review->staying, path);
-
-    /* No writer will ever end the wait, so the other changes must not depend on it. */
-    const bool must_leave = review->has_ended || !view_withhold_is_separable(change);
-    if (must_leave && !REPLICA_MUTANT(UNFINISHED_OUTLIVES_WRITER))
-        return replica_path_set_add(&review->leaving, path);
+    /* No program can return to the file. A caller who wants every file as it is still gets it. */
+    if (review->has_ended && review->cause != REPLICA_COMMIT_REQUESTED &&
+        !REPLICA_MUTANT(UNFINISHED_OUTLIVES_WRITER))
+        return add_names(change, path, &review->leaving);
 
     return replica_path_set_add(&review->staying, path);
+}
+
+static void close_review(struct review *review)
+{
+    replica_path_set_close(&review->continued);
+    replica_path_set_close(&review->staying);
+    replica_path_set_close(&review->leaving);
+}
+
+int replica_view_unfinished_set_aside(struct replica_view *view, uint64_t time_ms,
+                                      struct replica_kv_batch *log)
+{
+    struct replica_view_writers writers = {0};
+    struct review review = {.cause = REPLICA_COMMIT_END, .writers = &writers, .has_ended = true};
+    assert(view->info.commit == REPLICA_COMMIT_NONE);
+
+    int rv = view_unfinished_find_writers(view, review.cause, log, &writers);
+    if (rv == 0)
+        rv = view_abandoned_each(view, review_file, &review);
+
+    /* Without progress, the next commit would only lose again. */
+    if (rv == 0)
+        rv = review.leaving.n == 0 ? REPLICA_E_NOTFOUND
+                                   : view_abandoned_set_aside(view, &review.leaving, time_ms, log);
+
+    replica_path_set_close(&writers.files);
+    close_review(&review);
+    return rv;
 }
 
 static bool is_store_failure(int code)
@@ -467,49 +516,79 @@ static int review_abandoned(struct replica_view *view, struct review *review, ui
     if (rv != 0 && !is_store_failure(rv))
         rv = add_paths(&review->staying, &review->leaving);
 
-    if (rv == 0 && review->staying.n == 0)
+    if (rv == 0 && review->staying.n == 0 && review->continued.n == 0)
         view_abandoned_clear(view, log);
     return rv;
 }
 
-/* Freezes what the commit takes of the files that are left. */
-static int freeze_reviewed(struct replica_view *view, struct review *review, const struct replica_id *commit,
-                           uint64_t time_ms, struct replica_kv_batch *log)
+/* An explicit commit takes a continued file as its close would: without a condition, unless this node knows of a
+ * newer version. A lost condition would set the file aside under its living writer. */
+static int take_continued(struct replica_view *view, const struct replica_path_set *continued,
+                          struct replica_path_set *withheld, struct replica_kv_batch *log)
 {
-    const bool has_abandoned = review->staying.n > 0;
+    int rv = 0;
 
-    if (review->cause == REPLICA_COMMIT_REQUESTED) {
-        view->has_frozen_abandoned = has_abandoned;
-        return replica_view_commit_freeze(view, commit, time_ms, log);
+    for (size_t i = 0; i < continued->n && rv == 0; i++) {
+        const struct replica_path path = replica_path_set_at(continued, i);
+        enum replica_view_file_state state;
+
+        rv = replica_view_unfinished_mark(view, path, REPLICA_VIEW_MARK_NONE, log);
+        if (rv == 0)
+            rv = replica_view_unfinished_state(view, path, &state);
+        if (rv == 0 && state == REPLICA_VIEW_FILE_ABANDONED)
+            rv = replica_path_set_add(withheld, path);
     }
+    return rv;
+}
 
-    /* A directory sync is the program's own commit, so it takes what living writers have written. */
-    const bool holds = review->cause != REPLICA_COMMIT_SYNC;
-    const int rv = holds ? add_paths(&review->staying, &review->writers->files) : 0;
+static int list_withheld(struct replica_view *view, const struct review *review,
+                         struct replica_path_set *withheld, struct replica_kv_batch *log)
+{
+    if (review->cause == REPLICA_COMMIT_REQUESTED)
+        return take_continued(view, &review->continued, withheld, log);
+
+    const int rv = add_paths(withheld, &review->staying);
     if (rv != 0)
         return rv;
 
-    /* A removal among leftovers must stay in their conditional commit. */
-    const struct view_withheld withheld = {.files = &review->staying,
-                                           .has_removals = holds && review->writers->are_saving &&
-                                                           !replica_view_leftover_exists(view),
-                                           .has_stored_removals = has_abandoned};
-    return view_withhold_freeze(view, &withheld, commit, time_ms, log);
+    /* `sync DIR` is a job's own commit, so it takes the saves of living writers. */
+    return add_paths(withheld,
+                     review->cause == REPLICA_COMMIT_SYNC ? &review->continued : &review->writers->files);
+}
+
+/* Freezes what the commit takes of the files that are left. */
+static int freeze_reviewed(struct replica_view *view, const struct review *review,
+                           const struct replica_id *commit, uint64_t time_ms, struct replica_kv_batch *log)
+{
+    struct replica_path_set withheld = {0};
+
+    /* An explicit commit means the removals too, and those among leftovers must stay in their conditional commit. */
+    if (!replica_commit_is_background(review->cause) || replica_view_leftover_exists(view))
+        replica_view_removals_release(view, log);
+
+    int rv = list_withheld(view, review, &withheld, log);
+    if (rv == 0) {
+        const bool has_removals = view_removals_review(view, &withheld, time_ms, log);
+        view->has_frozen_abandoned = review->cause == REPLICA_COMMIT_REQUESTED && review->staying.n > 0;
+        rv = view_withhold_freeze(view, &withheld, has_removals, commit, time_ms, log);
+    }
+
+    replica_path_set_close(&withheld);
+    return rv;
 }
 
 int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commit_cause cause,
                                    const struct replica_id *commit, uint64_t time_ms,
                                    struct replica_kv_batch *log)
 {
-    struct replica_view_writers_hook *hook = view->views->writers_hook;
     struct replica_view_writers writers = {0};
     struct review review = {.cause = cause, .writers = &writers};
 
-    view->is_blocked_by_hold = view->has_frozen_abandoned = false;
+    view->has_frozen_abandoned = false;
     if (view->selected != 0 || view->info.commit != REPLICA_COMMIT_NONE || view->info.dirty == 0)
         return replica_view_commit_freeze(view, commit, time_ms, log);
 
-    int rv = hook == NULL ? 0 : hook->find(hook, view, cause, log, &writers);
+    int rv = view_unfinished_find_writers(view, cause, log, &writers);
 
     /* A view that never had a mount has neither marks nor leftovers, and its commits are spared the search. */
     const bool has_leftovers = replica_view_leftover_exists(view);
@@ -524,8 +603,7 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
         rv = freeze_reviewed(view, &review, commit, time_ms, log);
 
     replica_path_set_close(&writers.files);
-    replica_path_set_close(&review.staying);
-    replica_path_set_close(&review.leaving);
+    close_review(&review);
     if (rv != REPLICA_E_LIMIT)
         return rv;
 
@@ -535,16 +613,10 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
         return replica_view_commit_freeze(view, commit, time_ms, log);
     }
 
-    view->is_blocked_by_hold = true; /* So many open files cannot be told apart. */
-    return REPLICA_E_NOTFOUND;
+    return REPLICA_E_NOTFOUND; /* So many open files cannot be told apart. */
 }
 
 bool replica_view_unfinished_needs_condition(const struct replica_view *view)
 {
     return view->has_frozen_abandoned;
-}
-
-bool replica_view_unfinished_is_blocking(const struct replica_view *view)
-{
-    return view->is_blocked_by_hold;
 }

@@ -1,8 +1,9 @@
-/* What view_unfinished.c, view_abandoned.c and view_withhold.c offer to each other, and to the other files of
- * views. Errors: CORRUPT, IO, NOMEM. */
+/* What the files that implement replica/view_unfinished.h and replica/view_removals.h offer to each other, and to
+ * the other files of views. Errors: CORRUPT, IO, NOMEM. */
 #ifndef REPLICA_SRC_VIEW_UNFINISHED_H
 #define REPLICA_SRC_VIEW_UNFINISHED_H
 
+#include "replica/view_removals.h"
 #include "replica/view_unfinished.h"
 #include "view/view_select.h"
 
@@ -20,11 +21,16 @@ int view_unfinished_find_path(struct replica_view *view, const struct replica_ta
 /* Whether an unfinished or abandoned file lies below a directory (whole). */
 int view_unfinished_is_below(struct replica_view *view, struct replica_path directory, bool *ret_is);
 
+/* Asks the hook, if there is one. `writers` starts zeroed, and the caller closes its files in any case. */
+int view_unfinished_find_writers(struct replica_view *view, enum replica_commit_cause cause,
+                                 struct replica_kv_batch *log, struct replica_view_writers *writers);
+
 /* view_abandoned.c */
 
-/* A file has got the mark ABANDONED. Stores the removals that are waiting. */
-int view_abandoned_note(struct replica_view *view, struct replica_kv_batch *log);
+/* A file has got the mark ABANDONED. */
+void view_abandoned_note(struct replica_view *view, struct replica_kv_batch *log);
 int view_abandoned_load(struct replica_view *view);
+void view_abandoned_close(struct replica_view *view);
 /* The view has no abandoned file any more. */
 void view_abandoned_clear(struct replica_view *view, struct replica_kv_batch *log);
 
@@ -34,29 +40,69 @@ typedef int (*view_abandoned_visit_fn)(const struct view_change *change, struct 
 int view_abandoned_each(struct replica_view *view, view_abandoned_visit_fn visit, void *context);
 /* Whether the volume has another version of the target than the one on which its dirty records are based. */
 int view_abandoned_is_superseded(const struct view_change *change, bool *ret_is);
-/* Moves the files into a new directory, and undoes the stored removals. Errors: also NOTFOUND (all
+/* A shared view is about to set the file aside. If it is torn, that is remembered until its path is saved again. */
+int view_abandoned_remember_torn(struct replica_view *view, struct replica_path path);
+/* Adds that path. */
+int view_abandoned_list_torn(struct replica_view *view, struct replica_path_set *paths);
+/* Moves the files into a new directory, and undoes the removals that wait for them. Errors: also NOTFOUND (all
  * are clean), and those of replica_view_aside_move_files. */
 int view_abandoned_set_aside(struct replica_view *view, const struct replica_path_set *paths,
                              uint64_t time_ms, struct replica_kv_batch *log);
 
+/* view_previous.c. A change must have an unfinished file or a trailing removal as its newest record. */
+
+/* Whether the next commit can show nothing in the file's place, and whether it would show an uncommitted version. */
+int view_previous_is_missing(const struct view_change *change, bool *ret_is);
+int view_previous_is_uncommitted(const struct view_change *change, bool *ret_is);
+/* Moves the change into the newest generation, which must have been begun for that. The previous version stays. */
+int view_previous_leave_out(struct view_change *change);
+/* Forgets such a change, so that the view shows the previous version. */
+int view_previous_uncover(struct replica_view *view, const struct replica_target_name *name,
+                          struct replica_kv_batch *log);
+/* The marked record `source` is about to be written to another target, in that generation. */
+int view_previous_note_move(struct replica_view *view, const struct replica_target_name *from,
+                            const struct view_record *source, const struct replica_target_name *to,
+                            uint64_t generation);
+/* A call that renames or links has ended with that code, which is returned unless this fails. Once the change is
+ * complete, each noted file gets its previous version beneath it. */
+int view_previous_end_move(struct replica_view *view, int code, struct replica_kv_batch *log);
+void view_previous_forget_moves(struct replica_view *view);
+
+/* view_removals.c */
+
+void view_removals_init(struct replica_view *view);
+int view_removals_load(struct replica_view *view); /* after view_abandoned_load */
+void view_removals_forget(const struct replica_view *view, struct replica_kv_batch *log);
+void view_removals_close(struct replica_view *view);
+
+enum view_removals_event {
+    VIEW_REMOVALS_WRITE,  /* creates or changes an entry where it is */
+    VIEW_REMOVALS_REMOVE, /* removes a name, and nothing else depends on that */
+    VIEW_REMOVALS_OTHER,  /* such as either end of a rename */
+};
+/* The record is about to be written over `beneath`, which may be NULL. A trailing removal gets its round. */
+void view_removals_note(struct replica_view *view, enum view_removals_event event,
+                        const struct replica_target_name *name, const struct view_record *beneath,
+                        struct view_record *record, struct replica_kv_batch *log);
+/* A commit begins, and leaves out those files. Returns whether the trailing removals wait, and else releases them. */
+bool view_removals_review(struct replica_view *view, const struct replica_path_set *unfinished,
+                          uint64_t time_ms, struct replica_kv_batch *log);
+
+typedef int (*view_removals_visit_fn)(struct replica_view *view, const struct replica_target_name *name,
+                                      void *context);
+/* Visits the trailing removals up to that generation. A non-zero result ends the walk and is returned. */
+int view_removals_each(struct replica_view *view, uint64_t high, view_removals_visit_fn visit, void *context);
+/* Those saves will never be completed. Undoes the removals if they wait for one of them, and counts them. */
+int view_removals_undo(struct replica_view *view, const struct replica_path_set *failed,
+                       struct replica_kv_batch *log, uint64_t *ret_n);
+
 /* view_withhold.c */
 
-struct view_withheld {
-    const struct replica_path_set *files;
-    bool has_removals;        /* all that may wait, until their limit */
-    bool has_stored_removals; /* without a limit */
-};
-/* Freezes all dirty records but those. Errors: also NOTFOUND. */
-int view_withhold_freeze(struct replica_view *view, const struct view_withheld *withheld,
+/* Freezes all dirty records but those of the files, and of the trailing removals. Errors: also NOTFOUND. */
+int view_withhold_freeze(struct replica_view *view, const struct replica_path_set *files, bool has_removals,
                          const struct replica_id *commit, uint64_t time_ms, struct replica_kv_batch *log);
-/* Whether a commit can leave the file out, and take the other changes. */
-bool view_withhold_is_separable(const struct view_change *change);
-/* Stores the removals that a commit would withhold during a save. */
-int view_withhold_store_removals(struct replica_view *view, struct replica_kv_batch *log);
-/* Forgets the stored removals, and counts them. */
-int view_withhold_undo_removals(struct replica_view *view, struct replica_kv_batch *log, uint64_t *ret_n);
-/* Forgets a marked record, so that the finished version beneath it is back. Errors: also NOTFOUND (the target
- * has no such pair of dirty records, or another version has been committed since). */
+/* Forgets the marked records, so that the finished version beneath them is back. Errors: also NOTFOUND (the target
+ * has no such dirty records, or another version has been committed since). */
 int view_withhold_uncover_finished(struct replica_view *view, const struct replica_target_name *name,
                                    struct replica_kv_batch *log);
 

@@ -1,5 +1,5 @@
 /* Writing: each verb as records of the newest generation. Renaming: view_rename.c. */
-#include "view/view.h"
+#include "view/view_unfinished.h"
 
 #include "replica/error.h"
 
@@ -461,5 +461,5 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
         rv = view_record_put(view, &name, false, &link, log);
     replica_version_close(&version);
     replica_version_close(&existing);
-    return rv;
+    return view_previous_end_move(view, rv, log);
 }

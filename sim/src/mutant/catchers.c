@@ -441,6 +441,15 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_unfinished/only_the_unfinished_file_of_a_crashed_node_is_set_aside",
     [REPLICA_MUTANT_UNFINISHED_REMOVALS_WITHOUT_LIMIT] = "test_save_model/commits_follow_the_rules",
     [REPLICA_MUTANT_UNFINISHED_DESTROYS_FINISHED] = "test_save_model/commits_follow_the_rules",
+    [REPLICA_MUTANT_UNFINISHED_MOVES_ALONE] =
+        "test_view_unfinished/an_uncommitted_previous_version_moves_along",
+    [REPLICA_MUTANT_REMOVALS_OUTLAST_CHANGE] = "test_save_model/commits_follow_the_rules",
+    [REPLICA_MUTANT_REMOVALS_AWAIT_EARLIER_SAVE] = "test_save_model/commits_follow_the_rules",
+    [REPLICA_MUTANT_REMOVALS_AWAIT_EMPTY_FILE] = "test_save_model/commits_follow_the_rules",
+    [REPLICA_MUTANT_UNLOCK_TAKES_SAVES] =
+        "test_world_unfinished/the_publication_of_a_shared_view_leaves_a_save_out",
+    [REPLICA_MUTANT_GROUP_TAKES_ABANDONED] =
+        "test_world_unfinished/a_group_commit_fails_if_a_writer_was_killed",
     [REPLICA_MUTANT_SAVE_PUBLISH_NEW] = "test_save_model/commits_follow_the_rules",
     [REPLICA_MUTANT_SAVE_HOLD_APPENDED_LOG] = "test_save_model/commits_follow_the_rules",
     [REPLICA_MUTANT_SAVE_HOLD_TEXT_LOG] = "test_save_model/commits_follow_the_rules",

@@ -195,6 +195,7 @@ static struct shared_call *new_call(const struct shared_view *state,
         .message = request->message,
         .appends = request->appends,
         .is_explicit = request->kind == GOSSIP_PEER_COMMIT && !request->is_automatic && !request->appends,
+        .spares_saves = request->kind == GOSSIP_PEER_PUBLISH && request->path.size == 0,
         .path = path,
         .path_size = request->path.size};
     if (request->path.size > 0)

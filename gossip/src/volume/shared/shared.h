@@ -46,6 +46,7 @@ struct shared_call {
     unsigned uploads;             /* so far */
     uint64_t new_bytes;           /* in its batch (shared_review.c) */
     bool is_heavy;
+    bool spares_saves;        /* as in its pick */
     bool is_explicit;         /* A user commits a view without a mount. */
     bool awaits_leftovers;    /* It fails if their commit does. */
     struct replica_id object; /* as in its pick */

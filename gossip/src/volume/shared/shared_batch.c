@@ -40,6 +40,7 @@ static struct replica_view_pick pick_of(const struct shared_call *call)
 {
     return (struct replica_view_pick){.path = {call->path, call->path_size},
                                       .appends = call->appends,
+                                      .spares_saves = call->spares_saves,
                                       .takes_uploaded = call->upload != NULL && call->stalls == 0};
 }
 

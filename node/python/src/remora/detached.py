@@ -11,7 +11,7 @@ import contextlib
 import logging
 import os
 
-from .commits import warn_of_unseen
+from .commits import warn_of_commit
 from .mounts import list_views
 from .view import call
 
@@ -44,7 +44,7 @@ def commit(socket: str, volume: str) -> None:
         with contextlib.suppress(FileNotFoundError):  # The last file has just been closed.
             if call(socket, "view.group_state", view=view)["fragment"]:
                 continue  # The changes of a failed group commit or conditional commit need an explicit one.
-            warn_of_unseen(volume, call(socket, "view.commit", view=view, automatic=True))
+            warn_of_commit(volume, call(socket, "view.commit", view=view, automatic=True))
 
 
 @atexit.register

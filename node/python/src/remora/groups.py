@@ -10,7 +10,7 @@ import time
 from typing import Any
 
 from . import mounts, writers
-from .commits import warn_of_unseen
+from .commits import warn_of_commit
 from .connection import Connection
 from .errors import Error, Gone, Indeterminate, Invalid, Unavailable
 from .view import View, call, connection_to
@@ -132,5 +132,5 @@ def commit(own: View, volume: str, params: dict[str, Any]) -> dict[str, Any]:
             answer = _commit_mount(own.socket_path, mounted, params)
     except Gone:
         raise Indeterminate("the node stopped during a commit; `Volume.log` shows whether it was published") from None
-    warn_of_unseen(volume, answer, in_group=True)
+    warn_of_commit(volume, answer, in_group=True)
     return answer

@@ -22,7 +22,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from . import dependents, detached, fusermount
-from .commits import warn_of_unseen
+from .commits import warn_of_commit
 from .connection import Connection
 from .errors import Conflict, Error
 from .mounts import device_at, list_views, view_at
@@ -312,13 +312,7 @@ class Reference:
         # asynchronously, but before a later request such as this one.
         view_at(self.path)
         result = _call(node, "view.commit", view=self._view, automatic=True)
-        warn_of_unseen(self._volume, result)
-        if result.get("deferred"):
-            _log.warning(
-                "the changes in %s are not committed yet, because the commit waits for a file that is still "
-                "being rewritten; the node commits them after that file is closed",
-                self.path,
-            )
+        warn_of_commit(self._volume, result)
 
     def _unlock(self) -> None:
         if self._lock is not None and not self._lock.closed:

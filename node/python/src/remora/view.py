@@ -22,7 +22,7 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
-from .commits import warn_of_unseen
+from .commits import warn_of_commit
 from .changes import Collector
 from .connection import Connection
 from .errors import Gone, Indeterminate, Invalid, Reopening, Unavailable
@@ -384,7 +384,7 @@ class View:
         """Commits the drafts. If another thread is committing, the call also waits for that commit."""
         with self.committing() as (connection, view):
             result, _ = connection.end(connection.begin(method, {"view": view, **params}))
-        warn_of_unseen(self.options["volume"], result)
+        warn_of_commit(self.options["volume"], result)
         return dict(result)
 
     def commit_if_used(self, method: str = "view.commit", **params: Any) -> dict[str, Any] | None:

@@ -211,7 +211,7 @@ class Volume(MissingInVolume):
                 answers.append(call(self._socket, name, view=view, **described))
         answers += [call(self._socket, name, view=view, **described, **conditions) for view in mounted]
         for answer in answers:
-            commits.warn_of_unseen(self.name, answer)
+            commits.warn_of_commit(self.name, answer)
         try:
             if own := self._view.commit_if_used(name, **described, **conditions):
                 answers.append(own)

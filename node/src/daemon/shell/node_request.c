@@ -350,7 +350,8 @@ static bool hold_answer(struct node *node, struct node_open_request *open, const
         memcpy(held->result, result, n);
     open->leaves_rest = false;
     NODE_SERVICES_EACH (node, commit_rest) {
-        service->hooks->commit_rest(self, &held->view, on_rest_committed, held);
+        service->hooks->commit_rest(self, &held->view, open->kind == GOSSIP_PEER_PUBLISH, on_rest_committed,
+                                    held);
         return true;
     }
     free(held);

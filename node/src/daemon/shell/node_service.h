@@ -77,10 +77,11 @@ struct node_service {
     /* Exclusive. Returns true if the view's commit has to wait until the service calls `done`. */
     bool (*flush)(void *self, const struct replica_id *view, void (*done)(void *context), void *context);
     /* Exclusive. If `merges_files`, a commit of the whole view leaves out the files whose data another node has changed too.
-     * It is answered when `commit_rest` has called `done`, which may happen at once. */
+     * It is answered when `commit_rest` has called `done`, which may happen at once. A publication spares the files
+     * that are being saved, and a commit does not. */
     bool (*merges_files)(void *self, const struct replica_id *view);
-    void (*commit_rest)(void *self, const struct replica_id *view, void (*done)(void *context, int code),
-                        void *context);
+    void (*commit_rest)(void *self, const struct replica_id *view, bool spares_saves,
+                        void (*done)(void *context, int code), void *context);
     void (*committed)(void *self, const struct replica_id *view, const uint8_t *result, size_t n);
     /* Returns true if the service will answer the request, by node_request_answer. */
     bool (*take_reload)(void *self, const struct gossip_peer_request *request);

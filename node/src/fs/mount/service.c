@@ -38,10 +38,10 @@ static bool on_merges_files(void *mounts, const struct replica_id *view)
     return mount_shared_rest_find(mounts, view) != NULL;
 }
 
-static void on_commit_rest(void *mounts, const struct replica_id *view, void (*done)(void *context, int code),
-                           void *context)
+static void on_commit_rest(void *mounts, const struct replica_id *view, bool spares_saves,
+                           void (*done)(void *context, int code), void *context)
 {
-    mount_shared_rest_commit(mounts, view, done, context);
+    mount_shared_rest_commit(mounts, view, spares_saves, done, context);
 }
 
 static void on_committed(void *mounts, const struct replica_id *view, const uint8_t *result, size_t n)

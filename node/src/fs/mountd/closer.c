@@ -4,6 +4,7 @@
 #include "fs/mountd/closer.h"
 
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -18,6 +19,9 @@
 #define PF_SIGNALED 0x400
 
 #define FATE_SHIFT 8 /* in the reply, above the identity */
+
+/* The byte of the request that follows the opener. A node of 0.6 leaves it zero, and would take a crash for an exit. */
+#define KNOWS_CRASHES sizeof(pid_t)
 
 static void close_proc(int *fd)
 {
@@ -60,6 +64,17 @@ static unsigned long read_field(const char *stat, int field)
     return at == NULL ? 0 : strtoul(at, NULL, 10);
 }
 
+/* The other signals are how users and programs such as timeout(1) end a recording that has no end of its own. */
+static bool is_crash(int signal)
+{
+    static const int CRASHES[] = {SIGKILL, SIGSEGV, SIGBUS, SIGABRT, SIGILL, SIGFPE, SIGTRAP, SIGSYS};
+
+    for (size_t i = 0; i < sizeof CRASHES / sizeof CRASHES[0]; i++)
+        if (signal == CRASHES[i])
+            return true;
+    return false;
+}
+
 static enum mountd_closer_fate find_cause_of_exit(pid_t thread)
 {
     char stat[1024];
@@ -72,7 +87,7 @@ static enum mountd_closer_fate find_cause_of_exit(pid_t thread)
 
     const int status = (int)read_field(stat, FIELD_EXIT_CODE);
     if (WIFSIGNALED(status))
-        return MOUNTD_CLOSER_KILLED;
+        return is_crash(WTERMSIG(status)) ? MOUNTD_CLOSER_CRASHED : MOUNTD_CLOSER_KILLED;
 
     /* Every killed thread has the flag, which anyone may read. Even root needs CAP_SYS_PTRACE for the code. */
     const bool is_signaled = (read_field(stat, FIELD_FLAGS) & PF_SIGNALED) != 0;
@@ -154,6 +169,7 @@ struct mountd_message mountd_closer_request(pid_t closer, pid_t opener)
     struct mountd_message request = {.packet = {.kind = MOUNTD_CLOSER, .value = closer}};
 
     memcpy(request.packet.id, &opener, sizeof opener);
+    request.packet.id[KNOWS_CRASHES] = 1;
     return request;
 }
 
@@ -162,7 +178,9 @@ void mountd_closer_serve(int socket, const struct mountd_message *request)
     pid_t opener;
     memcpy(&opener, request->packet.id, sizeof opener);
 
-    const struct mountd_closer closer = mountd_closer_examine(request->packet.value, opener);
+    struct mountd_closer closer = mountd_closer_examine(request->packet.value, opener);
+    if (closer.fate == MOUNTD_CLOSER_CRASHED && request->packet.id[KNOWS_CRASHES] == 0)
+        closer.fate = MOUNTD_CLOSER_KILLED;
     mountd_message_reply(socket, (int32_t)(closer.identity | closer.fate << FATE_SHIFT));
 }
 
@@ -170,7 +188,7 @@ struct mountd_closer mountd_closer_read_reply(int32_t value)
 {
     const int32_t identity = value & ((1 << FATE_SHIFT) - 1), fate = value >> FATE_SHIFT;
 
-    if (value < 0 || identity > MOUNTD_CLOSER_OTHER || fate > MOUNTD_CLOSER_HIDDEN)
+    if (value < 0 || identity > MOUNTD_CLOSER_OTHER || fate > MOUNTD_CLOSER_CRASHED)
         return (struct mountd_closer){MOUNTD_CLOSER_UNKNOWN, MOUNTD_CLOSER_LIVES};
     return (struct mountd_closer){(enum mountd_closer_identity)identity, (enum mountd_closer_fate)fate};
 }

@@ -9,6 +9,7 @@
 #include "replica/contents_draft.h"
 #include "replica/view_settled.h"
 #include "replica/view_sub.h"
+#include "services/api/view_killed.h"
 
 #include <string.h>
 
@@ -156,6 +157,7 @@ void api_view_list(struct api_call *call)
             continue; /* a rescued copy is listed only under its own name */
         api_pack_map(&call->page, NULL);
         pack_view(&call->page, control, info, under);
+        api_view_killed_pack(&call->page, view);
         if (sizes)
             pack_drafts(call, &call->page, view);
         api_pack_end(&call->page);

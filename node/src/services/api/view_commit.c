@@ -14,6 +14,7 @@
 #include "replica/view_unfinished.h"
 #include "replica/view_unseen.h"
 #include "services/api/message.h"
+#include "services/api/view_killed.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -62,6 +63,7 @@ struct committing {
     struct replica_buffer conditions;
     bool is_automatic;
     struct replica_view_aside_name former_aside, former_unfinished;
+    struct replica_path_set abandoned; /* before the commit */
     int code; /* of a conditional commit that has failed, and its reason */
     struct replica_buffer reason;
     struct gossip_committed nothing; /* the answer, while its confirmation is committed */
@@ -73,6 +75,7 @@ static void free_committing(void *state)
     struct committing *committing = state;
     replica_buffer_close(&committing->conditions);
     replica_buffer_close(&committing->reason);
+    replica_path_set_close(&committing->abandoned);
     free(committing);
 }
 
@@ -97,19 +100,22 @@ static int mark_unpublished(void *context, struct replica_view *view, struct rep
 /* If the leftovers have lost as well, their directory contains that of the unfinished files. */
 static void report_omissions(struct api_call *call, const struct committing *committing)
 {
-    const struct replica_view *view = api_call_view(call);
+    struct replica_view *view = api_call_view(call);
     if (call->code != 0 || view == NULL)
         return;
 
     const char *directory = replica_view_leftover_state(view)->directory.text;
     const char *unfinished = replica_view_unfinished_report(view)->directory.text;
+    if (strcmp(unfinished, committing->former_unfinished.text) == 0)
+        unfinished = "";
+
     if (strcmp(directory, committing->former_aside.text) != 0)
         api_pack_cstr(&call->result, "set_aside", directory);
-    else if (strcmp(unfinished, committing->former_unfinished.text) != 0)
+    else if (unfinished[0] != '\0')
         api_pack_cstr(&call->result, "unfinished", unfinished);
 
-    if (committing->is_automatic && replica_view_unfinished_is_blocking(view))
-        api_pack_bool(&call->result, "deferred", true);
+    const bool is_explicit = !committing->is_automatic || committing->conditions.size > 0;
+    api_view_killed_pack_commit(&call->result, view, &committing->abandoned, is_explicit, unfinished);
 }
 
 /* The commit has just been answered. */
@@ -152,6 +158,7 @@ static void commit_view(struct api_call *call)
             return;
         committing->former_aside = replica_view_leftover_state(api_call_view(call))->directory;
         committing->former_unfinished = replica_view_unfinished_report(api_call_view(call))->directory;
+        (void)replica_view_unfinished_list_abandoned(api_call_view(call), &committing->abandoned);
         /* The peer refuses a read-only view, and a refused call must not enable a feature. */
         if (!(replica_view_info(api_call_view(call))->options.flags & REPLICA_VIEW_READ_ONLY))
             API_AWAIT(call, api_message_require(call));

@@ -2,6 +2,7 @@
 #include "replica/plural.h"
 #include "tools/cli/cli.h"
 #include "tools/cli/files/lost.h"
+#include "tools/cli/killed.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/patience.h"
 #include "tools/cli/view.h"
@@ -119,6 +120,7 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
                      ? "; if a background commit came first, mount with `--commit manual`"
                      : "");
     cli_lost_tell(cli, commit);
+    cli_killed_tell_commit(cli, commit);
     for (size_t i = 0; i < commit->unseen_n; i++)
         cli_warn(
             "%s was renamed or removed by a writer that had not seen another writer's files in it, and those "

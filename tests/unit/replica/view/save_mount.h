@@ -5,6 +5,7 @@
 
 #include "replica/save.h"
 #include "replica/view_leftover.h"
+#include "replica/view_removals.h"
 #include "view_fixture.h"
 
 #define FILES_N    5
@@ -42,6 +43,16 @@ static void mount_mark(size_t i)
     const enum replica_view_mark mark = replica_save_mark(save);
 
     replica_save_check_invariants(save);
+    if (replica_save_delays_removals(save)) {
+        save->is_awaited =
+            replica_view_removals_await(mount.view, save->removals, support_path(NAMES[i]), log);
+        save->removals = 0;
+    }
+    if (save->has_finished)
+        replica_view_removals_release(mount.view, log);
+    save->has_finished = false;
+    done(mount.fixture, 0);
+
     if (mark == save->recorded)
         return;
 
@@ -94,7 +105,8 @@ static void mount_begin(size_t i, bool had_data, unsigned version)
     mount.files[i].size = 0;
 
     const bool replaces = is_created ? mount_state(i) == REPLICA_VIEW_FILE_CHANGED : had_data;
-    replica_save_begin(&mount.files[i].save, support_path(NAMES[i]), replaces, mount.now_ms);
+    replica_save_begin(&mount.files[i].save, support_path(NAMES[i]), replaces,
+                       replica_view_removals_ticket(mount.view), mount.now_ms);
     mount_mark(i);
 }
 
@@ -130,7 +142,7 @@ static void mount_close(size_t i)
 
 static void mount_kill(size_t i)
 {
-    replica_save_kill(&mount.files[i].save, mount.now_ms);
+    replica_save_kill(&mount.files[i].save, true /* is_crash */, mount.now_ms);
     mount_mark(i);
     mount_close(i);
 }

@@ -10,7 +10,7 @@ static const char BINARY[4096] = "PK\3\4";
 static struct replica_save begin(const char *path, bool replaces)
 {
     struct replica_save save = {0};
-    replica_save_begin(&save, support_path(path), replaces, START_MS);
+    replica_save_begin(&save, support_path(path), replaces, 0 /* removals */, START_MS);
     return save;
 }
 
@@ -96,7 +96,7 @@ static void a_log_stays_one_when_it_is_emptied(void **state)
     (void)state;
 
     replica_save_open(&save, REPLICA_VIEW_FILE_CLEAN, true /* appends */);
-    replica_save_begin(&save, support_path("out"), true /* replaces */, START_MS);
+    replica_save_begin(&save, support_path("out"), true /* replaces */, 0 /* removals */, START_MS);
     assert_false(is_held(&save, 0));
 }
 
@@ -139,6 +139,33 @@ static void a_file_that_may_be_closed_is_held_without_a_mark(void **state)
     assert_int_equal(replica_save_mark(&save), REPLICA_VIEW_MARK_UNFINISHED);
 }
 
+static void only_the_crash_of_a_replacement_tears_a_file(void **state)
+{
+    struct replica_save crashed = begin("last.pt", true), stopped = crashed, new_file = begin("ck-2", false);
+    (void)state;
+
+    replica_save_kill(&crashed, true /* is_crash */, START_MS);
+    replica_save_kill(&stopped, false /* is_crash */, START_MS);
+    replica_save_kill(&new_file, true /* is_crash */, START_MS);
+    assert_int_equal(replica_save_mark(&crashed), REPLICA_VIEW_MARK_TORN);
+    assert_int_equal(replica_save_mark(&stopped), REPLICA_VIEW_MARK_ABANDONED);
+    assert_int_equal(replica_save_mark(&new_file), REPLICA_VIEW_MARK_ABANDONED);
+}
+
+static void a_restart_holds_no_file_that_was_free(void **state)
+{
+    struct replica_save save;
+    (void)state;
+
+    replica_save_restore(&save, support_path("lock"), REPLICA_VIEW_FILE_NEW, "", 0, START_MS);
+    assert_false(is_held(&save, 0));
+    replica_save_restore(&save, support_path("synced"), REPLICA_VIEW_FILE_NEW, BINARY, sizeof BINARY,
+                         START_MS);
+    assert_false(is_held(&save, 0));
+    replica_save_restore(&save, support_path("config"), REPLICA_VIEW_FILE_NEW, "{\n", 2, START_MS);
+    assert_true(is_held(&save, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +177,8 @@ int main(void)
         cmocka_unit_test(a_mapping_ends_only_the_hold_of_a_new_file),
         cmocka_unit_test(the_commit_of_an_empty_file_does_not_end_its_hold),
         cmocka_unit_test(a_file_that_may_be_closed_is_held_without_a_mark),
+        cmocka_unit_test(only_the_crash_of_a_replacement_tears_a_file),
+        cmocka_unit_test(a_restart_holds_no_file_that_was_free),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -18,10 +18,15 @@ static struct oracle_file {
     bool is_resumed;               /* A program continues it after the kill. */
     bool is_superseded;            /* Another node has saved its path since its hold began. */
     uint64_t began_ms, written_ms; /* of the hold, and of its first write */
-    enum { NOT_REMOVED, REMOVED, STORED } removal;
-    uint64_t waits_since_ms; /* the first commit that has left the removal out; 0: none has */
+    /* A removal is trailing until a finished change follows it. */
+    enum { NOT_REMOVED, REMOVED, TRAILING } removal;
+    bool is_later;   /* Its save began after the last removal. */
+    bool is_changed; /* since the last commit that took it */
+    bool is_log, follows_removal;
 } files[FILES_N];
 
+static uint64_t waits_began_ms;    /* the first commit that has left the trailing removals out; 0: none has */
+static bool are_removals_trailing; /* The last change was a removal. */
 static bool is_whole[2 * STEPS + 1]; /* whether each version has existed without a hold */
 static unsigned versions_n;
 static struct support_random draws;
@@ -41,8 +46,35 @@ static void expect(bool holds, size_t i, const char *what)
 
 /* The rules */
 
+static void finish_change(void)
+{
+    for (struct oracle_file *file = files; file < files + FILES_N; file++) {
+        if (file->removal == TRAILING)
+            file->removal = REMOVED;
+        file->is_later = false;
+    }
+    are_removals_trailing = false;
+    waits_began_ms = 0;
+}
+
+/* A new file that is still empty delays nothing. */
+static bool is_awaited(const struct oracle_file *file)
+{
+    return file->is_later && file->hold != FREE && (file->replaces || !file->is_empty);
+}
+
+/* An empty file that is older than the removals is no news. */
+static void finish_save(const struct oracle_file *file)
+{
+    if (!file->is_empty || file->follows_removal)
+        finish_change();
+}
+
 static void end_hold(struct oracle_file *file)
 {
+    if (file->hold == HELD)
+        finish_save(file);
+
     /* Rule 4: a completed file is published only conditionally. */
     if (file->hold == HELD)
         file->hold = file->is_resumed && file->is_superseded ? ABANDONED : FREE;
@@ -55,10 +87,12 @@ static void apply_ages(void)
     for (struct oracle_file *file = files; file < files + FILES_N; file++) {
         if (file->hold != HELD || file->is_resumed)
             continue;
-        if (file->has_line && mount.now_ms >= file->written_ms + LOG_MS)
+        if (file->has_line && mount.now_ms >= file->written_ms + LOG_MS) {
             file->hold = FREE;
-        if (!file->replaces && mount.now_ms >= file->began_ms + LIMIT_MS)
-            file->hold = FREE;
+            file->is_log = true;
+        } else if (!file->replaces && mount.now_ms >= file->began_ms + LIMIT_MS) {
+            end_hold(file);
+        }
     }
 }
 
@@ -71,10 +105,6 @@ static void abandon(struct oracle_file *file)
     const bool is_new_text = !file->replaces && file->data == TEXT && !file->is_empty;
     file->hold = is_new_text ? FREE : ABANDONED;
     file->is_resumed = false;
-
-    for (struct oracle_file *other = files; other < files + FILES_N && !is_new_text; other++)
-        if (other->removal == REMOVED)
-            other->removal = STORED;
 }
 
 static bool is_abandoned(const struct oracle_file *file)
@@ -92,13 +122,18 @@ static void write_more(size_t i)
         file->hold = HELD;
         file->is_resumed = file->replaces = true;
     }
-    if (file->data == APPENDED && !file->is_resumed)
+    if (file->data == APPENDED && !file->is_resumed) {
+        file->is_log |= file->hold == HELD;
         file->hold = FREE;
+    } else if (file->hold == FREE && !file->is_log) {
+        finish_change();
+    }
 
     if (file->is_empty)
         file->written_ms = mount.now_ms;
     file->has_line = file->data == TEXT;
     file->is_empty = false;
+    file->is_changed = true;
     file->local = ++versions_n;
     mount_write(i, file->data, file->local);
 }
@@ -120,6 +155,10 @@ static void begin_save(size_t i)
                                  .hold = i == EVENTS ? FREE : HELD,
                                  .data = (enum data)(draw(8) / 3),
                                  .is_open = true,
+                                 .is_changed = true,
+                                 .is_later = are_removals_trailing,
+                                 .follows_removal = are_removals_trailing,
+                                 .is_log = i == EVENTS,
                                  .is_empty = true,
                                  .replaces = replaces,
                                  .is_superseded = file->is_superseded,
@@ -134,14 +173,24 @@ static void reopen(size_t i)
 {
     files[i].is_open = true;
     files[i].data = draw(2) == 0 ? APPENDED : BINARY;
+    files[i].is_log = files[i].data == APPENDED && files[i].hold == FREE;
     mount_open(i, files[i].data == APPENDED);
 }
 
+/* Other nodes cannot stay at a version that they never got. */
 static void remove_file(size_t i)
 {
+    const bool trails = !files[i].is_changed;
+
+    if (!trails)
+        finish_change();
+    for (size_t other = 0; other < FILES_N; other++)
+        files[other].is_later = false;
+
     files[i] = (struct oracle_file){.published = files[i].published};
     if (files[i].published != 0)
-        files[i].removal = REMOVED;
+        files[i].removal = trails ? TRAILING : REMOVED;
+    are_removals_trailing = trails;
     mount_remove(i);
 }
 
@@ -160,8 +209,10 @@ static void rename_file(size_t from, size_t to)
         return;
 
     files[to] = source;
+    files[to].is_changed = true;
     files[to].published = target.published;
     files[from] = (struct oracle_file){.published = source.published};
+    finish_change();
     mount_rename(from, to);
 }
 
@@ -217,8 +268,7 @@ static void call_on_file(size_t i)
 
 struct outlook {
     enum replica_commit_cause cause;
-    bool is_saving, has_abandoned, undoes_removals;
-    uint64_t oldest_wait_ms;
+    bool withholds_removals, undoes_removals;
 };
 
 static bool is_set_aside(const struct oracle_file *file, enum replica_commit_cause cause)
@@ -230,11 +280,18 @@ static struct outlook look_ahead(enum replica_commit_cause cause)
 {
     struct outlook outlook = {.cause = cause};
 
+    const bool may_wait =
+        cause == REPLICA_COMMIT_TIMER && (waits_began_ms == 0 || mount.now_ms - waits_began_ms < LIMIT_MS);
+    bool has_aside = false;
+
     for (const struct oracle_file *file = files; file < files + FILES_N; file++) {
-        outlook.is_saving |= file->hold == HELD && cause == REPLICA_COMMIT_TIMER;
-        outlook.undoes_removals |= is_set_aside(file, cause);
-        outlook.has_abandoned |= is_abandoned(file) && cause != REPLICA_COMMIT_REQUESTED;
+        has_aside |= is_set_aside(file, cause);
+        outlook.withholds_removals |= is_awaited(file) && may_wait;
+        outlook.undoes_removals |= is_awaited(file) && is_set_aside(file, cause);
     }
+
+    /* The copy in lost+found is a finished change. */
+    outlook.withholds_removals = outlook.withholds_removals && !has_aside;
     return outlook;
 }
 
@@ -242,25 +299,15 @@ static void check_removal(size_t i, const struct outlook *outlook, unsigned seen
 {
     struct oracle_file *file = &files[i];
 
-    if (file->removal == STORED && outlook->undoes_removals) {
+    if (file->removal == TRAILING && outlook->undoes_removals) {
         expect(seen == file->published, i, "was removed for a save that has been set aside");
         *file = (struct oracle_file){.local = seen};
-    } else if (file->removal == STORED && outlook->has_abandoned) {
-        expect(seen == file->published, i, "was removed for an abandoned save");
-        file->waits_since_ms = 0;
-    } else if (!outlook->is_saving ||
-               (file->waits_since_ms != 0 && mount.now_ms - file->waits_since_ms >= LIMIT_MS)) {
-        expect(seen == 0, i, "is not removed");
+    } else if (file->removal == TRAILING && outlook->withholds_removals) {
+        expect(seen == file->published, i, "was removed during a later save");
     } else {
-        /* The removals share one limit, which begins with the oldest of them. */
-        expect(seen == file->published || (seen == 0 && outlook->oldest_wait_ms >= LIMIT_MS), i,
-               "was removed during a save");
-        if (file->waits_since_ms == 0)
-            file->waits_since_ms = mount.now_ms;
-    }
-
-    if (seen == 0)
+        expect(seen == 0, i, "is not removed");
         *file = (struct oracle_file){0};
+    }
 }
 
 static void check_file(size_t i, const struct outlook *outlook, unsigned seen)
@@ -273,7 +320,7 @@ static void check_file(size_t i, const struct outlook *outlook, unsigned seen)
     if (is_taken) {
         expect(seen == file->local, i, "is not published");
         file->hold = FREE;
-        file->is_resumed = file->is_superseded = false;
+        file->is_resumed = file->is_superseded = file->is_changed = false;
         return;
     }
 
@@ -296,18 +343,14 @@ static void check_file(size_t i, const struct outlook *outlook, unsigned seen)
     }
 }
 
-static uint64_t waits_began_ms; /* of the removals that are waiting; 0: there are none */
-
 static void commit_and_check(enum replica_commit_cause cause)
 {
     mount_wait(1); /* Each directory in lost+found has its own time. */
     apply_ages();
 
-    struct outlook outlook = look_ahead(cause);
-    outlook.oldest_wait_ms = waits_began_ms == 0 ? 0 : mount.now_ms - waits_began_ms;
+    const struct outlook outlook = look_ahead(cause);
     mount_commit(cause);
 
-    bool is_any_waiting = false;
     for (size_t i = 0; i < FILES_N; i++) {
         const unsigned seen = other_read(NAMES[i]);
         if (files[i].removal != NOT_REMOVED)
@@ -317,12 +360,11 @@ static void commit_and_check(enum replica_commit_cause cause)
 
         files[i].published = seen;
         files[i].finished = 0;
-        is_any_waiting |= files[i].waits_since_ms != 0;
         expect(mount_version(mount.view, NAMES[i]) == files[i].local, i, "has changed in its own mount");
     }
 
-    if (!is_any_waiting)
-        waits_began_ms = 0;
+    if (!outlook.withholds_removals)
+        finish_change();
     else if (waits_began_ms == 0)
         waits_began_ms = mount.now_ms;
 }
@@ -337,12 +379,6 @@ static void commit_explicitly(enum replica_commit_cause cause)
 }
 
 /* The node */
-
-static void restart_waits(void)
-{
-    for (size_t i = 0; i < FILES_N; i++)
-        files[i].waits_since_ms = 0;
-}
 
 /* The next node knows only whether a file has a committed version, and takes an open one without any for a new
  * file that is being saved. The programs for which that is wrong finish first. */
@@ -372,9 +408,13 @@ static void resume_mount(void)
             file->hold = ABANDONED;
         file->is_resumed = false;
         file->began_ms = file->written_ms = mount.now_ms;
+
+        /* It knows only of the saves that have delayed the removals so far, and of no log. */
+        file->is_later = is_awaited(file);
+        file->is_log = file->follows_removal = false;
     }
 
-    restart_waits();
+    waits_began_ms = 0;
     mount_restart(true /* resumes */);
 }
 
@@ -399,10 +439,7 @@ static void take_step(void)
     const size_t i = draw(FILES_N);
 
     if (event < 70) {
-        const bool was_held = files[i].hold == HELD;
         call_on_file(i);
-        if (was_held && files[i].hold == ABANDONED) /* Later removals have a limit of their own. */
-            restart_waits();
     } else if (event < 78) {
         mount_wait(WAITS_MS[draw(sizeof WAITS_MS / sizeof WAITS_MS[0])]);
         apply_ages();
@@ -427,7 +464,7 @@ static void commits_follow_the_rules(void **state)
         memset(files, 0, sizeof files);
         memset(is_whole, 0, sizeof is_whole);
         versions_n = 0;
-        waits_began_ms = 0;
+        finish_change();
         draws = (struct support_random){seed};
 
         for (step = 0; step < STEPS; step++) {

@@ -1,4 +1,5 @@
 /* What a background commit leaves out, and that the view and the volume agree once it has been committed too. */
+#include "replica/view_removals.h"
 #include "replica/view_unfinished.h"
 #include "view_fixture.h"
 
@@ -21,7 +22,6 @@ static int find_writers(struct replica_view_writers_hook *hook, struct replica_v
     (void)log;
 
     writers->are_alive = true;
-    writers->are_saving = test.open_file != NULL;
     return test.open_file == NULL ? 0 : replica_path_set_add(&writers->files, support_path(test.open_file));
 }
 
@@ -73,7 +73,10 @@ static void keep_finished(const char *path)
 
 static void begin_rewrite(const char *path)
 {
+    const uint32_t ticket = replica_view_removals_ticket(test.view);
+
     write_draft(path);
+    (void)replica_view_removals_await(test.view, ticket, support_path(path), &test.fixture->log);
     set_mark(path, REPLICA_VIEW_MARK_UNFINISHED);
 }
 
@@ -174,13 +177,14 @@ static void the_mark_follows_writes_and_renames_but_not_a_replacement(void **sta
     assert_int_equal(rename_by(*state, test.view, "run", "done", 0 /* whole, if possible */), 0);
     assert_int_equal(state_of("done/model"), REPLICA_VIEW_FILE_UNFINISHED);
 
-    /* The commit could only remove the old name. */
     test.open_file = "done/model";
-    assert_false(tick());
+    assert_true(tick());
+    assert_string_equal(published("run"), "-");
+    assert_string_equal(published("done/model"), "good*1");
 
     write_draft("done/other");
     assert_int_equal(rename_at(*state, test.view, "done/other", "done/model"), 0);
-    assert_int_equal(state_of("done/model"), REPLICA_VIEW_FILE_NEW);
+    assert_int_equal(state_of("done/model"), REPLICA_VIEW_FILE_CHANGED);
 }
 
 static void a_linked_file_is_withheld_under_all_names(void **state)
@@ -231,7 +235,7 @@ static void removals_wait_for_a_bounded_time(void **state)
     assert_false(tick());
 
     test.now_ms = START_MS + REPLICA_VIEW_HOLD_LIMIT_MS - 1;
-    assert_int_equal(put(*state, test.view, "run/log", "line"), 0);
+    write_draft("run/log");
     assert_true(tick());
     assert_string_equal(published("old/shard"), "previous*1");
 
@@ -240,6 +244,32 @@ static void removals_wait_for_a_bounded_time(void **state)
     assert_string_equal(published("old"), "-");
     assert_string_equal(published("run/model"), "good*1");
     finish("run/model", "save 1*1");
+}
+
+static void a_finished_change_releases_the_removals_before_it(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(put(*state, test.view, "old/new", "next"), 0);
+    assert_int_equal(remove_at(*state, test.view, "run/model"), 0);
+    begin_rewrite("run/ck-2");
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "-");
+    assert_string_equal(published("run/model"), "good*1");
+}
+
+static void only_the_directories_of_the_save_are_no_change(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new/rank"), 0);
+    begin_rewrite("new/rank/shard");
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "previous*1");
+
+    assert_int_equal(mkdir_at(*state, test.view, "other"), 0);
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "-");
 }
 
 static void a_rename_does_not_wait(void **state)
@@ -291,19 +321,99 @@ static void an_abandoned_save_keeps_a_removed_file_whose_commit_is_in_flight(voi
     assert_string_equal(published("run/ck-1"), "complete*1");
 }
 
-static void a_renamed_file_blocks_commits_only_while_its_writer_lives(void **state)
+static void a_renamed_file_shows_its_previous_version_under_its_new_name(void **state)
 {
     begin_rewrite("run/model");
     assert_int_equal(rename_at(*state, test.view, "run/model", "run/best"), 0);
     test.open_file = "run/best";
-    assert_false(tick());
-    assert_true(replica_view_unfinished_is_blocking(test.view));
-
-    set_mark("run/best", REPLICA_VIEW_MARK_ABANDONED);
     assert_true(tick());
     assert_string_equal(published("run/model"), "-");
     assert_string_equal(published("run/best"), "good*1");
+
+    set_mark("run/best", REPLICA_VIEW_MARK_ABANDONED);
+    assert_false(tick());
+    set_aside();
+    assert_true(tick());
+    assert_string_equal(published("run/best"), "good*1");
     assert_string_equal(published_aside("run/best"), "save 1*1");
+}
+
+static void an_uncommitted_previous_version_moves_along(void **state)
+{
+    write_draft("run/last");
+    keep_finished("run/last");
+    begin_rewrite("run/last");
+    assert_int_equal(rename_by(*state, test.view, "run", "done", 1 /* name by name */), 0);
+    test.open_file = "done/last";
+
+    assert_true(tick());
+    assert_string_equal(published("done/last"), "save 1*1");
+    finish("done/last", "save 2*1");
+}
+
+static void a_rewrite_of_a_renamed_file_keeps_its_committed_version(void **state)
+{
+    assert_int_equal(rename_at(*state, test.view, "run/model", "run/best"), 0);
+    begin_rewrite("run/best");
+
+    assert_true(tick());
+    assert_string_equal(published("run/model"), "-");
+    assert_string_equal(published("run/best"), "good*1");
+    finish("run/best", "save 1*1");
+}
+
+static void a_rewrite_in_a_directory_that_was_moved_whole_is_withheld(void **state)
+{
+    assert_int_equal(rename_by(*state, test.view, "run", "done", 0 /* whole */), 0);
+    begin_rewrite("done/model");
+
+    assert_true(tick());
+    assert_string_equal(published("run"), "-");
+    assert_string_equal(published("done/model"), "good*1");
+    finish("done/model", "save 1*1");
+}
+
+static void a_first_link_shows_the_previous_version_under_both_names(void **state)
+{
+    begin_rewrite("run/model");
+    assert_int_equal(link_at(*state, test.view, "run/model", "run/best"), 0);
+
+    assert_true(tick());
+    assert_string_equal(published("run/model"), "good*2");
+    assert_string_equal(published("run/best"), "good*2");
+    finish("run/best", "save 1*2");
+}
+
+static void a_new_file_is_absent_under_all_its_names(void **state)
+{
+    begin_rewrite("run/ck-2");
+    assert_int_equal(link_at(*state, test.view, "run/ck-2", "run/best"), 0);
+    assert_int_equal(put(*state, test.view, "run/log", "line"), 0);
+
+    assert_true(tick());
+    assert_string_equal(published("run/ck-2"), "-");
+    assert_string_equal(published("run/best"), "-");
+
+    set_mark("run/ck-2", REPLICA_VIEW_MARK_ABANDONED);
+    set_aside();
+    assert_true(tick());
+    assert_string_equal(shown(test.view, "run/best"), "-");
+    assert_string_equal(published("run/ck-2"), "-");
+}
+
+/* The file was abandoned, and a program has opened it again. */
+static void an_explicit_commit_needs_no_condition_for_a_continued_file(void **state)
+{
+    const struct replica_id id = support_id(2, ++test.fixture->commits);
+
+    begin_rewrite("run/model");
+    set_mark("run/model", REPLICA_VIEW_MARK_ABANDONED);
+    test.open_file = "run/model";
+
+    const int rv = replica_view_unfinished_freeze(test.view, REPLICA_COMMIT_REQUESTED, &id, START_MS,
+                                                  &test.fixture->log);
+    assert_int_equal(done(*state, rv), 0);
+    assert_false(replica_view_unfinished_needs_condition(test.view));
 }
 
 static void a_finished_save_survives_the_kill_of_the_next_one(void **state)
@@ -374,7 +484,15 @@ int main(void)
         TEST_OF_VIEW(a_rename_does_not_wait),
         TEST_OF_VIEW(a_removal_goes_with_its_renamed_directory),
         TEST_OF_VIEW(an_abandoned_save_keeps_a_removed_file_whose_commit_is_in_flight),
-        TEST_OF_VIEW(a_renamed_file_blocks_commits_only_while_its_writer_lives),
+        TEST_OF_VIEW(a_finished_change_releases_the_removals_before_it),
+        TEST_OF_VIEW(only_the_directories_of_the_save_are_no_change),
+        TEST_OF_VIEW(a_renamed_file_shows_its_previous_version_under_its_new_name),
+        TEST_OF_VIEW(an_uncommitted_previous_version_moves_along),
+        TEST_OF_VIEW(a_rewrite_of_a_renamed_file_keeps_its_committed_version),
+        TEST_OF_VIEW(a_rewrite_in_a_directory_that_was_moved_whole_is_withheld),
+        TEST_OF_VIEW(a_first_link_shows_the_previous_version_under_both_names),
+        TEST_OF_VIEW(a_new_file_is_absent_under_all_its_names),
+        TEST_OF_VIEW(an_explicit_commit_needs_no_condition_for_a_continued_file),
         TEST_OF_VIEW(a_finished_save_survives_the_kill_of_the_next_one),
         TEST_OF_VIEW(only_the_last_finished_save_is_kept),
         TEST_OF_VIEW(a_file_stays_abandoned_if_its_explicit_commit_fails),

@@ -14,6 +14,7 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "replica/view_group.h"
+#include "replica/view_unfinished.h"
 #include "volume/quorum/quorum_progress.h"
 
 #include <assert.h>
@@ -239,6 +240,25 @@ int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *pa
     return rv;
 }
 
+/* The ranks declare the files of living writers complete. Nobody can do that for a killed one, and a checkpoint
+ * without its shard is of no use either. Errors: REFUSED, with a reason; CORRUPT, IO, NOMEM. */
+static int check_abandoned(struct replica_view *view, char *ret_reason, size_t size)
+{
+    struct replica_path_set paths = {0};
+
+    int rv = REPLICA_MUTANT(GROUP_TAKES_ABANDONED) ? 0 : replica_view_unfinished_list_abandoned(view, &paths);
+    if (paths.n > 0) {
+        const struct replica_path path = replica_path_set_at(&paths, 0);
+        snprintf(ret_reason, size,
+                 "a program was killed while it saved %.*s; save that file again, or remove it",
+                 (int)replica_min(path.size, size / 2), path.text);
+        rv = REPLICA_E_REFUSED;
+    }
+
+    replica_path_set_close(&paths);
+    return rv;
+}
+
 /* Freezes the view, unless another commit of it is still in flight. */
 static int begin_part(struct gossip_quorum *quorum, struct group_view *member, struct gossip_update *update)
 {
@@ -253,6 +273,12 @@ static int begin_part(struct gossip_quorum *quorum, struct group_view *member, s
     member->part = part;
     part->message = member->message;
     gossip_random_id(&quorum->random, &part->id);
+
+    char reason[sizeof member->failure.reason];
+    rv = check_abandoned(view, reason, sizeof reason);
+    if (rv != 0)
+        return rv == REPLICA_E_REFUSED ? quorum_writer_end_fail(quorum, part, rv, reason, update) : rv;
+
     rv = replica_view_commit_freeze(view, &member->attempt.id, part->time_ms, &update->log);
     if (rv == REPLICA_E_NOTFOUND)
         return quorum_group_member_prepared(quorum, part, update);

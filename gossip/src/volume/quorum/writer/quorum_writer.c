@@ -250,16 +250,19 @@ void quorum_writer_answer_code(struct commit *commit, int code, const char *reas
 /* Callers that share a commit get the cause that withholds least. Leftovers are never what a caller has requested. */
 static enum replica_commit_cause find_cause(const struct commit *commit)
 {
+    static const int RANKS[] = {[REPLICA_COMMIT_TIMER] = 0,
+                                [REPLICA_COMMIT_END] = 1,
+                                [REPLICA_COMMIT_OWN_SYNC] = 2,
+                                [REPLICA_COMMIT_SYNC] = 3,
+                                [REPLICA_COMMIT_REQUESTED] = 4};
     enum replica_commit_cause cause = REPLICA_COMMIT_TIMER;
 
     for (size_t i = 0; i < commit->callers_n; i++) {
-        const struct commit_caller *caller = &commit->callers[i];
-        if (caller->cause == REPLICA_COMMIT_REQUESTED && caller->leftover_generation == 0)
-            return REPLICA_COMMIT_REQUESTED;
-        if (caller->cause == REPLICA_COMMIT_SYNC && caller->leftover_generation == 0)
-            cause = REPLICA_COMMIT_SYNC;
-        else if (caller->cause != REPLICA_COMMIT_TIMER && cause == REPLICA_COMMIT_TIMER)
-            cause = REPLICA_COMMIT_END;
+        enum replica_commit_cause wanted = commit->callers[i].cause;
+        if (commit->callers[i].leftover_generation != 0 && wanted != REPLICA_COMMIT_TIMER)
+            wanted = REPLICA_COMMIT_END;
+        if (RANKS[wanted] > RANKS[cause])
+            cause = wanted;
     }
     return cause;
 }
@@ -286,7 +289,7 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->time_ms = event->time.wall_ms;
 
     const enum replica_commit_cause cause = find_cause(commit);
-    commit->is_background = cause == REPLICA_COMMIT_TIMER || cause == REPLICA_COMMIT_END;
+    commit->is_background = replica_commit_is_background(cause);
     if (event->ops != NULL)
         rv = quorum_writer_given_freeze(quorum, commit, view, &id, event->ops, update);
     else if (commit->is_freeing)

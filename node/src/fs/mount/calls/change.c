@@ -307,6 +307,8 @@ void mount_change_truncate(struct mount_change *change, uint64_t size)
     change->thread = fuse_req_ctx(change->req)->pid;
     change->begins_rewrite = size == 0 && mount_saves_note_truncation(change);
     change->needs_mark = change->begins_rewrite;
+    if (!change->begins_rewrite)
+        mount_saves_note_resize(change->mount, change->inode);
     mount_draft_change(change);
 }
 
@@ -386,6 +388,7 @@ void mount_change_on_setattr(fuse_req_t req, fuse_ino_t number, struct stat *sta
                                       .inode = inode,
                                       .what = what,
                                       .status = *status,
+                                      .info.fh = info != NULL ? info->fh : 0,
                                       .old_size = mount_is_resent ? UINT64_MAX : 0};
     if (rv != 0)
         fuse_reply_err(req, mount_attributes_errno(rv));

@@ -57,7 +57,9 @@ void mount_directory_on_opendir(fuse_req_t req, fuse_ino_t number, struct fuse_f
 {
     struct node_mount *mount = fuse_req_userdata(req);
     struct mount_inode *inode = mount_inodes_use(&mount->inodes, number);
-    const int rv = inode == NULL ? REPLICA_E_STALE : mount_handles_open(mount, mount_request, inode, false);
+    const int rv = inode == NULL
+                       ? REPLICA_E_STALE
+                       : mount_handles_open(mount, mount_request, inode, false, mount_opening_of(req, info));
     info->fh = mount_request;
     if (rv != 0)
         fuse_reply_err(req, mount_attributes_errno(rv));

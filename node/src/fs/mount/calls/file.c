@@ -360,7 +360,8 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
     if (rv == 0)
         rv = mount_file_may_write(info) ? open_for_writing(req, inode) : mount_file_open(mount, inode, false);
     if (rv == 0)
-        rv = mount_handles_open(mount, mount_request, inode, mount_file_may_write(info));
+        rv = mount_handles_open(mount, mount_request, inode, mount_file_may_write(info),
+                                mount_opening_of(req, info));
     if (rv == 0) {
         mount_open_drafts_add(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
         node_file_lease_charge(inode->file, (uint64_t)fuse_req_ctx(req)->pid);

@@ -190,19 +190,57 @@ static void release_inode(struct node_mount *mount, const struct mount_handle *h
         mount_file_close(mount, handle->inode, handle->is_writer);
 }
 
-int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer)
+int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer,
+                       struct mount_opening opening)
 {
     struct mount_handle unused = {.inode = inode, .is_writer = is_writer};
     int rv;
     pthread_mutex_lock(&mount->inodes.lock);
     unused.is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
     rv = add_handle(mount, id, inode, is_writer);
-    if (rv == 0)
-        mount_twins_note_use(mount, find_handle(mount, id));
+    if (rv == 0) {
+        struct mount_handle *handle = find_handle(mount, id);
+        handle->opening = opening;
+        mount_twins_note_use(mount, handle);
+    }
     pthread_mutex_unlock(&mount->inodes.lock);
     if (rv != 0)
         release_inode(mount, &unused);
     return rv == REPLICA_E_EXISTS ? 0 : rv;
+}
+
+struct mount_opening mount_handles_opening(struct node_mount *mount, uint64_t id)
+{
+    struct mount_opening opening = {0};
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct mount_handle *handle = find_handle(mount, id);
+    if (handle != NULL)
+        opening = handle->opening;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return opening;
+}
+
+static bool has_thread(const pid_t *threads, size_t n, pid_t thread)
+{
+    for (size_t i = 0; i < n; i++)
+        if (threads[i] == thread)
+            return true;
+    return false;
+}
+
+size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max)
+{
+    size_t n = 0;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_TABLE_EACH (const struct mount_handle, handle, &mount->handles, slot) {
+        const pid_t thread = handle->opening.thread;
+        if (n < max && !handle->is_directory && thread != 0 && !has_thread(ret_threads, n, thread))
+            ret_threads[n++] = thread;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return n;
 }
 
 struct mount_handle *mount_handles_find(struct node_mount *mount, uint64_t id)

@@ -12,12 +12,30 @@
 
 #include "fs/mount/inside.h"
 
+#include <fcntl.h>
+
+enum mount_access { MOUNT_ACCESS_UNKNOWN, MOUNT_ACCESS_READS, MOUNT_ACCESS_WRITES_ONLY };
+
+/* Who has opened a file, and how. The journal does not have this, so it is zero after a restart. */
+struct mount_opening {
+    pid_t thread;
+    enum mount_access access;
+};
+
+static inline struct mount_opening mount_opening_of(fuse_req_t req, const struct fuse_file_info *info)
+{
+    const bool writes_only = (info->flags & O_ACCMODE) == O_WRONLY;
+    return (struct mount_opening){fuse_req_ctx(req)->pid,
+                                  writes_only ? MOUNT_ACCESS_WRITES_ONLY : MOUNT_ACCESS_READS};
+}
+
 struct mount_handle {
     struct replica_slot slot;
     uint64_t id;
     struct mount_inode
         *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
     bool is_directory, is_writer;
+    struct mount_opening opening;
     uint32_t looked_up_s;        /* of the first name of its inode, at the open */
     struct replica_buffer trees; /* the ids of those in which a twin may have been opened (twins.h) */
     struct listing *listing;     /* directory.c; NULL until the directory is read */
@@ -27,13 +45,18 @@ struct mount_handle {
 };
 
 /* The handle takes over the caller's open of a file, or use of a directory, also on failure. Errors: NOMEM. */
-int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer);
+int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer,
+                       struct mount_opening opening);
 /* Releases the handle's locks and closes it. An unknown handle is ignored. */
 void mount_handles_close(struct node_mount *mount, uint64_t id);
 /* Nothing uses the mount any more. The kernel does not release each handle when a mount ends. */
 void mount_handles_free_all(struct node_mount *mount);
 /* The result is borrowed until the request is answered. NULL: the handle is unknown. */
 struct mount_handle *mount_handles_find(struct node_mount *mount, uint64_t id);
+/* How the handle was opened. It may be closed meanwhile. */
+struct mount_opening mount_handles_opening(struct node_mount *mount, uint64_t id);
+/* Lists the known threads that have opened files, each once. Returns their number, or `max` if there may be more. */
+size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max);
 /* position is taken. */
 void mount_handles_set_position(struct node_mount *mount, struct mount_handle *handle,
                                 struct replica_buffer *position);

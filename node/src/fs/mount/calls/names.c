@@ -4,6 +4,7 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/edits/edit.h"
+#include "fs/mount/edits/marks.h"
 #include "fs/mount/edits/open_drafts.h"
 #include "fs/mount/edits/saves.h"
 #include "fs/mount/kernel/cache.h"
@@ -13,6 +14,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
+#include "replica/view_removals.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -112,6 +114,8 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
         rv = replica_view_put(view, path, &edit->entry, log);
     if (rv == 0 && begins_save(edit))
         rv = mount_saves_mark_created(view, path, log, &edit->save);
+    else if (rv == 0 && edit->file != NULL && !(edit->info.flags & O_APPEND))
+        replica_view_removals_release(view, log); /* Nobody will write to it, so it is finished. */
     if (rv == 0 && edit->file != NULL)
         node_file_named(edit->file, view);
     return rv;
@@ -261,7 +265,8 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
     if (rv == 0 && begins_save(edit) && edit->is_repeated)
         mount_saves_restore(edit->mount, inode);
     else if (rv == 0 && begins_save(edit))
-        mount_saves_note_creation(edit->mount, inode, &edit->save, fuse_req_ctx(edit->req)->pid);
+        mount_saves_note_creation(edit->mount, inode, &edit->save, fuse_req_ctx(edit->req)->pid,
+                                  edit->request);
     else if (rv == 0)
         mount_saves_note_open(edit->mount, inode, &edit->info);
     edit->info.fh = edit->request;
@@ -269,7 +274,9 @@ static int open_created(struct mount_edit *edit, struct mount_inode *inode)
     edit->info.direct_io = mount_direct_suits(edit->mount, inode, &edit->info);
     if (rv == 0 && edit->mount->options.shared && edit->is_data)
         mount_shared_writes_create(edit->mount, inode);
-    return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer) : rv;
+    return rv == 0 ? mount_handles_open(edit->mount, edit->request, inode, is_writer,
+                                        mount_opening_of(edit->req, &edit->info))
+                   : rv;
 }
 
 /* Shows the lock file that another node has just created. The kernel neither truncates the result of a create nor checks its
@@ -372,6 +379,9 @@ static int take_away(struct mount_edit *edit, struct replica_view *view, struct 
         return rv;
     if (is_directory != (edit->flags != 0))
         return is_directory ? REPLICA_E_ISDIR : REPLICA_E_NOTDIR;
+
+    /* The changes that came before this removal must not seem to follow it. */
+    mount_marks_release_removals(edit->mount, view, log);
     return replica_view_remove(view, path, log);
 }
 
@@ -442,6 +452,9 @@ void mount_names_on_rename(fuse_req_t req, fuse_ino_t parent, const char *name, 
     edit = mount_edit_new(req, parent, name);
     if (edit == NULL || !mount_edit_target(edit, new_parent, new_name))
         return;
+    mount_saves_note_move(req, edit->parent, name);
+    if (flags & RENAME_EXCHANGE)
+        mount_saves_note_move(req, edit->target, new_name);
     edit->flags = flags;
     edit->event = "rename";
     edit->run = rename_in;
@@ -488,6 +501,7 @@ void mount_names_on_link(fuse_req_t req, fuse_ino_t number, fuse_ino_t parent, c
     struct mount_edit *edit = mount_edit_new(req, number, NULL);
     if (edit == NULL || !mount_edit_target(edit, parent, name))
         return;
+    mount_saves_note_move(req, edit->inode, NULL);
     edit->grows = true;
     edit->event = "link";
     edit->run = link_in;

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #define DESCRIPTORS_MAX 1024 /* that are examined, so that a close takes a few milliseconds at most */
+#define OPENERS_MAX     1024 /* threads, for the same reason */
 
 /* The kernel names a thread as the process that has made the mount sees it. In Kubernetes, that process is the
  * helper, and the node's own /proc has none of the programs. */
@@ -72,26 +73,57 @@ struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer
     return result;
 }
 
+bool mount_closer_is_opener(struct node_mount *mount, pid_t caller, pid_t opener)
+{
+    if (caller == 0 || opener == 0)
+        return false;
+    return caller == opener || mount_closer_examine(mount, caller, opener).identity == MOUNTD_CLOSER_OPENER;
+}
+
+/* An inherited descriptor does not count, or `sync DIR` would have files open in each job that logs to the mount. */
+bool mount_closer_has_files(struct node_mount *mount, pid_t caller)
+{
+    pid_t openers[OPENERS_MAX];
+    const size_t n = mount_handles_list_openers(mount, openers, OPENERS_MAX);
+
+    /* Each question may be one to the helper, so the usual answer comes first. */
+    for (size_t i = 0; i < n; i++)
+        if (openers[i] == caller)
+            return true;
+
+    for (size_t i = 0; i < n; i++)
+        if (mount_closer_is_opener(mount, caller, openers[i]))
+            return true;
+
+    /* In doubt, other programs' saves must stay unpublished. */
+    return n == OPENERS_MAX && caller != 0;
+}
+
 /* Copies of a descriptor */
 
 struct closed_file {
     uint64_t device;    /* of its mount; 0: unknown */
     uint64_t number;    /* of its inode */
     const char *suffix; /* a slash and its name; borrowed */
+    enum mount_access access;
 };
 
 /* Neither call follows the link, so unrelated file systems, which may be slow, are left alone. The link's mode is that of
  * the descriptor. */
-static bool is_writing_namesake(int directory, const char *name, const char *suffix)
+static bool is_writing_namesake(int directory, const char *name, const struct closed_file *file)
 {
     char target[PATH_MAX];
     struct stat link;
-    const size_t suffix_n = strlen(suffix);
+    const size_t suffix_n = strlen(file->suffix);
 
     const ssize_t n = readlinkat(directory, name, target, sizeof target);
-    if (n < (ssize_t)suffix_n || memcmp(target + n - suffix_n, suffix, suffix_n) != 0)
+    if (n < (ssize_t)suffix_n || memcmp(target + n - suffix_n, file->suffix, suffix_n) != 0)
         return false;
-    return fstatat(directory, name, &link, AT_SYMLINK_NOFOLLOW) == 0 && (link.st_mode & S_IWUSR) != 0;
+    if (fstatat(directory, name, &link, AT_SYMLINK_NOFOLLOW) != 0 || !(link.st_mode & S_IWUSR))
+        return false;
+
+    const enum mount_access access = link.st_mode & S_IRUSR ? MOUNT_ACCESS_READS : MOUNT_ACCESS_WRITES_ONLY;
+    return file->access == MOUNT_ACCESS_UNKNOWN || file->access == access;
 }
 
 /* The handle of a file in a FUSE mount begins with its node id. Anyone may ask for it, and that sends no request. */
@@ -149,7 +181,7 @@ static enum mount_copy search_descriptors(pid_t thread, const struct closed_file
         const struct dirent *entry = readdir(descriptors);
         if (entry == NULL)
             break;
-        if (!is_writing_namesake(dirfd(descriptors), entry->d_name, file->suffix))
+        if (!is_writing_namesake(dirfd(descriptors), entry->d_name, file))
             continue;
 
         const enum mount_copy copy = compare_file(dirfd(descriptors), entry->d_name, file);
@@ -162,7 +194,7 @@ static enum mount_copy search_descriptors(pid_t thread, const struct closed_file
 }
 
 enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mount_inode *inode,
-                                       pid_t thread)
+                                       enum mount_access access, pid_t thread)
 {
     char text[REPLICA_PATH_MAX + 1];
     char whole[REPLICA_PATH_MAX + 2];
@@ -179,7 +211,9 @@ enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mo
 
     /* A program may see the mount, or one of its directories, under any path. */
     snprintf(whole, sizeof whole, "/%.*s", (int)path.size, path.text);
-    const struct closed_file file = {
-        .device = mount->saved.device, .number = inode->number, .suffix = strrchr(whole, '/')};
+    const struct closed_file file = {.device = mount->saved.device,
+                                     .number = inode->number,
+                                     .suffix = strrchr(whole, '/'),
+                                     .access = access};
     return search_descriptors(thread, &file);
 }

@@ -5,11 +5,16 @@
 #ifndef NODE_MOUNT_CLOSER_H
 #define NODE_MOUNT_CLOSER_H
 
+#include "fs/mount/calls/handles.h"
 #include "fs/mount/inside.h"
 #include "fs/mountd/closer.h"
 
 /* The fate is never HIDDEN: a process whose death nobody can see counts as one that has exited. */
 struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer, pid_t opener);
+/* Whether the caller of any request certainly belongs to the opener's process. */
+bool mount_closer_is_opener(struct node_mount *mount, pid_t caller, pid_t opener);
+/* Whether its process has opened a file in the mount that is still open. False if that is unknown. */
+bool mount_closer_has_files(struct node_mount *mount, pid_t caller);
 /* Closes the file in /proc that the mount keeps for its last closer. The loop may call this too. */
 void mount_closer_forget(struct node_mount *mount);
 
@@ -21,9 +26,10 @@ enum mount_copy {
     MOUNT_COPY_CERTAIN,
 };
 
-/* Whether the thread's process can still write to the file. A shell closes a copy of the descriptor after each
- * redirection, and NumPy after each array. */
+/* Whether the thread's process still has a descriptor of that open. A shell closes a copy of the descriptor after
+ * each redirection, and NumPy after each array. /proc does not tell which open a descriptor belongs to, so any with
+ * the same access counts. That is enough to ignore the one that mkstemp(3) has left. */
 enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mount_inode *inode,
-                                       pid_t thread);
+                                       enum mount_access access, pid_t thread);
 
 #endif

@@ -1,6 +1,8 @@
 /* Before a commit the kernel sends what programs wrote through mapped files: all other writes come to the node as
  * they are made. syncfs(2) is no help, since it returns before all has arrived. */
 #include "fs/mount/calls/opened.h"
+#include "fs/mount/edits/closer.h"
+#include "fs/mount/edits/saves.h"
 #include "fs/mount/kernel/interrupt.h"
 #include "fs/mount/kernel/notifier.h"
 #include "fs/mount/kernel/session.h"
@@ -102,6 +104,8 @@ bool node_mounts_flush(struct node_mounts *mounts, const struct replica_id *view
 struct commit {
     struct mount_wait wait;
     bool is_root;
+    pid_t
+        owner; /* Not 0: this thread has files open in the mount, as a database has, and means only its own. */
     unsigned confirmations; /* that were requested */
 };
 
@@ -195,17 +199,24 @@ static void begin_commit(struct mount_wait *wait)
         node_request(mount->node, &request, committed, commit);
         return;
     }
+
+    if (commit->owner != 0) {
+        mount_saves_note_own_sync(mount, commit->owner);
+        request.cause = REPLICA_COMMIT_OWN_SYNC;
+    }
     node_request(mount->node, &request, published, commit);
 }
 
 void mount_flush_directory(fuse_req_t req, bool is_root)
 {
-    const struct node_mount *mount = fuse_req_userdata(req);
+    struct node_mount *mount = fuse_req_userdata(req);
     struct commit *commit = calloc(1, sizeof *commit);
     if (commit == NULL) {
         fuse_reply_err(req, ENOMEM);
         return;
     }
     commit->is_root = is_root && !mount->options.shared; /* That would publish other programs' open files. */
+    if (commit->is_root && mount_closer_has_files(mount, fuse_req_ctx(req)->pid))
+        commit->owner = fuse_req_ctx(req)->pid;
     mount_wait_begin(&commit->wait, req, begin_commit);
 }

@@ -2,18 +2,43 @@
 
 #include "platform/process/loop_borrow.h"
 #include "replica/error.h"
+#include "replica/view_removals.h"
+#include "replica/view_shared.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
 /* The queue */
 
-/* Lock held. Returns whether the view lacks the file's mark. */
+static bool is_view_behind(const struct replica_save *save)
+{
+    return replica_save_mark(save) != save->recorded || replica_save_delays_removals(save);
+}
+
+/* Lock held. The next removal or commit looks for finished changes anyway. But removals that are waiting would be
+ * undone after a crash, so only they need an edit of their own. Returns whether they do. */
+static bool collect_finished(struct node_mount *mount, struct replica_save *save)
+{
+    if (save->has_finished)
+        mount->saves.has_finished_change = true;
+    save->has_finished = false;
+
+    return mount->saves.has_finished_change && mount->saves.has_waiting_removals;
+}
+
+bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode)
+{
+    const bool releases = collect_finished(mount, &inode->save.rules);
+    return releases || (!inode->save.is_queued && is_view_behind(&inode->save.rules));
+}
+
+/* Lock held. Returns whether the view needs an edit. */
 static bool queue_if_due(struct node_mount *mount, struct mount_inode *inode)
 {
     struct mount_inode_save *save = &inode->save;
-    if (replica_save_mark(&save->rules) == save->rules.recorded)
-        return save->is_queued;
+    const bool releases = collect_finished(mount, &save->rules);
+    if (!is_view_behind(&save->rules))
+        return releases || save->is_queued;
 
     if (!save->is_queued) {
         save->is_queued = true;
@@ -32,6 +57,43 @@ static struct mount_inode *first_queued(struct node_mount *mount)
 }
 
 /* Writing */
+
+void mount_marks_release_removals(struct node_mount *mount, struct replica_view *view,
+                                  struct replica_kv_batch *log)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool releases = mount->saves.has_finished_change;
+    if (releases)
+        mount->saves.has_finished_change = mount->saves.has_waiting_removals = false;
+    pthread_mutex_unlock(&mount->inodes.lock);
+
+    if (releases)
+        replica_view_removals_release(view, log);
+}
+
+/* A file without a path delays nothing. */
+static void await_save(struct node_mount *mount, struct mount_inode *inode, struct replica_view *view,
+                       struct replica_kv_batch *log)
+{
+    struct replica_save *save = &inode->save.rules;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const uint32_t ticket = replica_save_delays_removals(save) ? save->removals : 0;
+    if (ticket != 0)
+        save->removals = 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+
+    if (ticket == 0 || inode->standing != MOUNT_LINKED ||
+        mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0 ||
+        !replica_view_removals_await(view, ticket, path, log))
+        return;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    save->is_awaited = mount->saves.has_waiting_removals = true;
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
 
 /* Errors: NOTFOUND (the view has no uncommitted version of the file), CORRUPT, IO, NOMEM. */
 static int mark_file(struct node_mount *mount, const struct mount_inode *inode, enum replica_view_mark mark,
@@ -55,6 +117,7 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
                        struct replica_kv_batch *log, bool *concerns_readers)
 {
     struct mount_inode_save *save = &inode->save;
+    await_save(mount, inode, view, log);
 
     pthread_mutex_lock(&mount->inodes.lock);
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
@@ -76,7 +139,8 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
         replica_save_publish(&save->rules);
 
     /* A held file without a draft gets its mark at a later write. */
-    const bool is_done = rv != 0 || replica_save_mark(&save->rules) == mark;
+    const bool is_done =
+        (rv != 0 || replica_save_mark(&save->rules) == mark) && !replica_save_delays_removals(&save->rules);
     if (is_done) {
         replica_list_remove(&mount->unmarked, &save->among_unmarked);
         save->is_queued = false;
@@ -97,6 +161,8 @@ static int write_queue(struct node_mount *mount, struct replica_view *view, stru
 
     while (rv == 0 && (inode = first_queued(mount)) != NULL)
         rv = write_first(mount, inode, view, log, concerns_readers);
+
+    mount_marks_release_removals(mount, view, log);
     return rv;
 }
 
@@ -237,6 +303,13 @@ int mount_marks_find_state(struct node_mount *mount, const struct mount_inode *i
     return rv != 0 ? rv : replica_view_unfinished_state(view, *ret_path, ret_state);
 }
 
+/* In a shared mount, the inodes get their new names only after the commit of a rename. */
+static bool is_moving(const struct node_mount *mount)
+{
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    return mount->shared.tentative.n > 0 || (view != NULL && replica_view_shared_is_tentative(view));
+}
+
 /* Many kinds of commit can take a held file, and each of them takes its mark along. Only the loop sets a mark,
  * so the view and `recorded` cannot be those of two different saves. */
 void mount_marks_note_commit(struct node_mount *mount, struct mount_inode *inode)
@@ -249,7 +322,7 @@ void mount_marks_note_commit(struct node_mount *mount, struct mount_inode *inode
     pthread_mutex_lock(&mount->inodes.lock);
     const bool had_mark = inode->save.rules.recorded != REPLICA_VIEW_MARK_NONE;
     pthread_mutex_unlock(&mount->inodes.lock);
-    if (!had_mark || mount_marks_find_state(mount, inode, text, &path, &state) != 0)
+    if (!had_mark || is_moving(mount) || mount_marks_find_state(mount, inode, text, &path, &state) != 0)
         return;
 
     const bool is_taken = state == REPLICA_VIEW_FILE_CLEAN || state == REPLICA_VIEW_FILE_NEW ||

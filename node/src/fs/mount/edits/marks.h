@@ -11,6 +11,13 @@
  * edit if its mark has to follow, and replies to req after that, unless req is NULL. */
 void mount_marks_update(struct node_mount *mount, struct mount_inode *inode, fuse_req_t req);
 
+/* Lock of inodes held. The first half of that, for a caller that has the lock anyway. Returns whether the second
+ * half is due, which mount_marks_update then does. */
+bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode);
+/* In a step. Tells the view if a program has finished a change since the last call (replica/view_removals.h). */
+void mount_marks_release_removals(struct node_mount *mount, struct replica_view *view,
+                                  struct replica_kv_batch *log);
+
 /* Loop only. Applies the time, and the commits that have taken files, to all open files. Returns whether marks
  * are queued. */
 bool mount_marks_review(struct node_mount *mount, uint64_t now_ms);

@@ -7,6 +7,7 @@
 
 #include "replica/error.h"
 #include "replica/journal.h"
+#include "replica/view_removals.h"
 #include "replica/view_shared.h"
 
 #include <assert.h>
@@ -31,10 +32,25 @@ static void end_save(struct node_mount *mount, struct mount_inode *inode)
 }
 
 /* Lock held. A new save has begun. */
-static void set_writer(struct mount_inode_save *save, pid_t thread)
+static void set_writer(struct node_mount *mount, struct mount_inode_save *save, pid_t thread, uint64_t open)
 {
     save->thread = thread;
+    save->open = open;
     save->handle = 0;
+    save->number = ++mount->saves.begun;
+    save->is_unlocked = false;
+}
+
+/* The call only adds to the batch, so the lock may be held. */
+static bool await_at_once(struct replica_save *save, struct replica_view *view, struct replica_path path,
+                          struct replica_kv_batch *log)
+{
+    if (!replica_save_delays_removals(save))
+        return false;
+
+    save->is_awaited = replica_view_removals_await(view, save->removals, path, log);
+    save->removals = 0;
+    return save->is_awaited;
 }
 
 /* Truncations */
@@ -80,8 +96,9 @@ int mount_saves_mark(const struct mount_change *change, struct replica_view *vie
         return rv;
 
     pthread_mutex_lock(&mount->inodes.lock);
-    replica_save_begin(&save->rules, path, change->had_data, node_now_ms());
-    set_writer(save, change->thread);
+    replica_save_begin(&save->rules, path, change->had_data, replica_view_removals_ticket(view),
+                       node_now_ms());
+    set_writer(mount, save, change->thread, change->info.fh);
     if (state != REPLICA_VIEW_FILE_UNFINISHED)
         save->has_original = state == REPLICA_VIEW_FILE_CHANGED && save->rules.replaces;
 
@@ -90,6 +107,10 @@ int mount_saves_mark(const struct mount_change *change, struct replica_view *vie
         replica_save_end(&save->rules);
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
     save->rules.recorded = (uint8_t)mark;
+
+    /* A replacement delays removals from its start, since the old data is gone. */
+    if (await_at_once(&save->rules, view, path, log))
+        mount->saves.has_waiting_removals = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 
     rv = replica_view_unfinished_mark(view, path, mark, log);
@@ -116,7 +137,9 @@ int mount_saves_mark_created(struct replica_view *view, struct replica_path path
     int rv = replica_view_unfinished_state(view, path, &state);
     if (rv != 0)
         return rv;
-    replica_save_begin(&save, path, state == REPLICA_VIEW_FILE_CHANGED, node_now_ms());
+    replica_save_begin(&save, path, state == REPLICA_VIEW_FILE_CHANGED, replica_view_removals_ticket(view),
+                       node_now_ms());
+    (void)await_at_once(&save, view, path, log);
 
     /* The commit of a tentative creation would take the mark along, and that would end the hold. */
     if (save.state == REPLICA_SAVE_HELD && !replica_view_shared_is_tentative(view)) {
@@ -147,12 +170,14 @@ static void end_save_of_database(struct node_mount *mount, const struct mount_in
 }
 
 void mount_saves_note_creation(struct node_mount *mount, struct mount_inode *inode,
-                               const struct replica_save *save, pid_t thread)
+                               const struct replica_save *save, pid_t thread, uint64_t open)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     inode->save.rules = *save;
     inode->save.has_original = false;
-    set_writer(&inode->save, thread);
+    set_writer(mount, &inode->save, thread, open);
+    if (save->is_awaited)
+        mount->saves.has_waiting_removals = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 
     if (save->state != REPLICA_SAVE_HELD)
@@ -180,7 +205,8 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     replica_save_restore(&inode->save.rules, path, state, has_sample ? sample : NULL, times.size,
                          node_now_ms());
-    set_writer(&inode->save, 0 /* The thread is not saved. */);
+    set_writer(mount, &inode->save, 0 /* thread */, 0 /* open */); /* The journal has neither. */
+    mount->saves.has_waiting_removals = true;                      /* They may be. */
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -251,16 +277,30 @@ void mount_saves_note_write(const struct mount_change *change, const struct fuse
     const bool is_abandoned = save->rules.state == REPLICA_SAVE_ABANDONED;
     const bool counts = change->inode->writers > 0 && !(is_abandoned && change->is_writeback);
     if (counts && is_abandoned)
-        set_writer(save, fuse_req_ctx(change->req)->pid);
+        set_writer(mount, save, fuse_req_ctx(change->req)->pid, info->fh);
     if (counts) {
         note_handle(save, info->fh, change->is_writeback);
         replica_save_write(&save->rules, &write, node_now_ms());
     }
-    const bool is_due = !save->is_queued && replica_save_mark(&save->rules) != save->rules.recorded;
+    const bool is_due = mount_marks_is_due(mount, change->inode);
     pthread_mutex_unlock(&mount->inodes.lock);
 
     if (is_due)
         mount_marks_update(mount, change->inode, NULL);
+}
+
+void mount_saves_note_resize(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct replica_save *save = &inode->save.rules;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (save->state == REPLICA_SAVE_IN_PLACE && !save->is_log)
+        save->has_finished = true;
+    const bool is_due = mount_marks_is_due(mount, inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+
+    if (is_due)
+        mount_marks_update(mount, inode, NULL);
 }
 
 /* The edit is queued before the one that makes the file durable. */
@@ -270,7 +310,92 @@ void mount_saves_note_fsync(struct node_mount *mount, struct mount_inode *inode)
     mount_marks_update(mount, inode, NULL);
 }
 
+/* Calls by which a program means some of the saves */
+
+static bool is_at_or_below(struct node_mount *mount, const struct mount_inode *inode, struct replica_path top)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+
+    if (mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
+        return false;
+    return replica_path_is_below(path, top) ||
+           replica_bytes_compare(path.text, path.size, top.text, top.size) == 0;
+}
+
+/* The hold ends before the call is carried out. If that fails, the program has still declared the file complete. */
+void mount_saves_note_move(fuse_req_t req, const struct mount_inode *inode, const char *name)
+{
+    struct node_mount *mount = fuse_req_userdata(req);
+    const pid_t thread = fuse_req_ctx(req)->pid;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path moved;
+    struct mount_writable files;
+
+    if (mount_inodes_path(&mount->inodes, inode, name, text, &moved) != 0 ||
+        mount_inodes_hold_writable(&mount->inodes, &files) != 0)
+        return;
+
+    for (size_t i = 0; i < files.n; i++) {
+        const struct mount_inode_save save = read_save(mount, files.inodes[i]);
+        if (save.rules.state != REPLICA_SAVE_HELD || !is_at_or_below(mount, files.inodes[i], moved))
+            continue;
+        if (mount_closer_is_opener(mount, thread, save.thread))
+            mount_saves_note_fsync(mount, files.inodes[i]);
+    }
+
+    mount_inodes_leave_writable(&mount->inodes, &files);
+}
+
+/* The commit writes the marks. A file without data is not saved yet, so its hold goes on, as after any commit. */
+void mount_saves_note_own_sync(struct node_mount *mount, pid_t thread)
+{
+    assert(mounts_is_on_loop(mount));
+    assert(thread != 0);
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_LIST_EACH (struct mount_inode, inode, &mount->inodes.writable, among_writable)
+        if (inode->save.thread == thread && inode->save.rules.end > 0)
+            replica_save_end(&inode->save.rules);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_saves_note_lock(struct node_mount *mount, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->save.locked_at = mount->saves.begun;
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* The next holder must see what the lock has guarded. That cannot be a save which began without the lock. */
+void mount_saves_note_release(struct node_mount *mount, const struct mount_inode *locked)
+{
+    assert(mounts_is_on_loop(mount));
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const uint32_t begun_since = mount->saves.begun - locked->save.locked_at;
+    REPLICA_LIST_EACH (struct mount_inode, inode, &mount->inodes.writable, among_writable) {
+        const uint32_t age = mount->saves.begun - inode->save.number;
+        if (inode == locked || age < begun_since)
+            inode->save.is_unlocked = true;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+void mount_saves_note_published(struct node_mount *mount, struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    inode->save.is_unlocked = false;
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
 /* Closes */
+
+/* After a restart, any open may be the one that has begun the save. */
+static bool has_hold(const struct mount_inode_save *save, uint64_t handle)
+{
+    return save->open == 0 || save->open == handle;
+}
 
 static uint64_t count_writers(struct node_mount *mount, const struct mount_inode *inode)
 {
@@ -280,11 +405,17 @@ static uint64_t count_writers(struct node_mount *mount, const struct mount_inode
     return writers;
 }
 
+static enum mount_copy find_copy(struct node_mount *mount, const struct mount_inode *inode,
+                                 const struct mount_inode_save *save, pid_t thread)
+{
+    return mount_closer_find_copy(mount, inode, mount_handles_opening(mount, save->open).access, thread);
+}
+
 /* Abandons the file if the closer is its killed writer, and returns whether it was. */
 static bool note_kill(struct node_mount *mount, struct mount_inode *inode, struct mountd_closer closer)
 {
     struct replica_save *save = &inode->save.rules;
-    if (closer.fate != MOUNTD_CLOSER_KILLED)
+    if (closer.fate != MOUNTD_CLOSER_KILLED && closer.fate != MOUNTD_CLOSER_CRASHED)
         return false;
 
     /* The thread that has opened the file may be gone, and a restart forgets it. In doubt, the file must not be
@@ -292,16 +423,17 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, struc
     pthread_mutex_lock(&mount->inodes.lock);
     const bool is_writer = closer.identity == MOUNTD_CLOSER_OPENER || !save->may_be_closed;
     if (is_writer)
-        replica_save_kill(save, node_now_ms());
+        replica_save_kill(save, closer.fate == MOUNTD_CLOSER_CRASHED, node_now_ms());
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_writer;
 }
 
 /* In doubt the hold continues, because the RELEASE of the last copy ends it in any case. */
-static void note_close(struct node_mount *mount, struct mount_inode *inode, pid_t thread)
+static void note_close(struct node_mount *mount, const struct mount_handle *handle, pid_t thread)
 {
+    struct mount_inode *inode = handle->inode;
     const struct mount_inode_save save = read_save(mount, inode);
-    if (save.rules.state != REPLICA_SAVE_HELD)
+    if (save.rules.state != REPLICA_SAVE_HELD || !has_hold(&save, handle->id))
         return;
 
     const struct mountd_closer closer = mount_closer_examine(mount, thread, save.thread);
@@ -310,16 +442,18 @@ static void note_close(struct node_mount *mount, struct mount_inode *inode, pid_
 
     /* The process may have opened the file for a child, or for the program that it executes. */
     const bool is_unwritten = save.handle == 0 && save.rules.end == 0;
-    if (closer.fate == MOUNTD_CLOSER_EXECUTES || (is_unwritten && count_writers(mount, inode) == 1))
+    if (closer.fate == MOUNTD_CLOSER_EXECUTES ||
+        (is_unwritten && (save.open != 0 || count_writers(mount, inode) == 1)))
         return;
 
     /* The search for a copy reads all of the process's descriptors. A small new file nearly always gets its
-     * RELEASE at once, so mount_saves_tick searches only for the few that do not. */
-    if (!save.rules.replaces) {
+     * RELEASE at once, so mount_saves_tick searches only for the few that do not. A wrong guess would
+     * release the removals that wait for the file, however. */
+    if (!save.rules.replaces && !save.rules.is_awaited) {
         pthread_mutex_lock(&mount->inodes.lock);
         replica_save_close(&inode->save.rules);
         pthread_mutex_unlock(&mount->inodes.lock);
-    } else if (mount_closer_find_copy(mount, inode, thread) == MOUNT_COPY_NONE) {
+    } else if (find_copy(mount, inode, &save, thread) == MOUNT_COPY_NONE) {
         end_save(mount, inode);
     }
 }
@@ -335,7 +469,7 @@ void mount_saves_flush(fuse_req_t req, struct mount_inode *inode, const struct f
         return;
     }
 
-    note_close(mount, inode, fuse_req_ctx(req)->pid);
+    note_close(mount, handle, fuse_req_ctx(req)->pid);
     mount_marks_update(mount, inode, req);
 }
 
@@ -366,20 +500,28 @@ static enum shared_close judge_shared_close(struct node_mount *mount, const stru
                                             const struct mount_inode_save *save, struct mountd_closer closer,
                                             pid_t thread)
 {
-    /* With several writers, it is unknown whose handle this is. One that has written speaks for the file, as
-     * the rank of a job does. One that has not may be that of touch(1). */
     const bool has_written = save->handle == handle->id || save->handle == ANY_HANDLE;
-    if (count_writers(mount, handle->inode) > 1 && (has_written || !save->rules.replaces))
+    const bool is_new_and_empty = !save->rules.replaces && save->rules.end == 0;
+
+    /* Another open that has written speaks for the file, as the rank of a job does. One that has not may be that
+     * of touch(1), or the one that mkstemp(3) has left. */
+    if (!has_hold(save, handle->id) && has_written)
+        return CLOSE_ENDS_SAVE;
+    if (!has_hold(save, handle->id))
+        return is_new_and_empty ? CLOSE_COMMITS : CLOSE_IS_IGNORED;
+
+    /* It is unknown whose handle this is. */
+    if (save->open == 0 && count_writers(mount, handle->inode) > 1 && (has_written || !save->rules.replaces))
         return CLOSE_ENDS_SAVE;
 
     if (closer.identity == MOUNTD_CLOSER_OTHER)
         return CLOSE_IS_IGNORED;
     if (closer.identity == MOUNTD_CLOSER_UNKNOWN ||
-        mount_closer_find_copy(mount, handle->inode, thread) != MOUNT_COPY_CERTAIN)
+        find_copy(mount, handle->inode, save, thread) != MOUNT_COPY_CERTAIN)
         return CLOSE_ENDS_SAVE;
 
     /* A shell has redirected an output into a new file. Another rank may open that before its first line. */
-    return !save->rules.replaces && save->rules.end == 0 ? CLOSE_COMMITS : CLOSE_IS_IGNORED;
+    return is_new_and_empty ? CLOSE_COMMITS : CLOSE_IS_IGNORED;
 }
 
 bool mount_saves_note_shared_flush(fuse_req_t req, const struct mount_handle *handle)
@@ -409,10 +551,15 @@ void mount_saves_release(struct node_mount *mount, fuse_ino_t number, const stru
 {
     struct mount_inode *inode = mount_file_may_write(info) ? mount_inodes_use(&mount->inodes, number) : NULL;
 
-    /* The close of the last writer ends the save. */
+    /* The close of the last writer ends the save too. */
     mount_handles_close(mount, info->fh);
     if (inode == NULL)
         return;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (inode->save.open == info->fh)
+        replica_save_end(&inode->save.rules);
+    pthread_mutex_unlock(&mount->inodes.lock);
 
     mount_marks_update(mount, inode, NULL);
     mount_inodes_leave(&mount->inodes, inode);
@@ -437,7 +584,7 @@ static void run_search(struct node_job *job)
         if (before.rules.state != REPLICA_SAVE_HELD || !before.rules.may_be_closed)
             continue;
 
-        const enum mount_copy copy = mount_closer_find_copy(mount, inode, before.thread);
+        const enum mount_copy copy = find_copy(mount, inode, &before, before.thread);
 
         /* A write or a truncation meanwhile has answered the question. With a copy, the save goes on. */
         pthread_mutex_lock(&mount->inodes.lock);
@@ -500,6 +647,19 @@ void mount_saves_tick(struct node_mount *mount, uint64_t now_ms)
 }
 
 /* Questions */
+
+bool mount_saves_is_spared(struct node_mount *mount, const struct mount_inode *inode)
+{
+    const struct mount_inode_save save = read_save(mount, inode);
+    return save.rules.state == REPLICA_SAVE_HELD && !save.is_unlocked;
+}
+
+bool mount_saves_is_movable(struct node_mount *mount, const struct mount_inode *inode)
+{
+    const struct mount_inode_save save = read_save(mount, inode);
+    return save.rules.state == REPLICA_SAVE_HELD && save.rules.recorded == REPLICA_VIEW_MARK_UNFINISHED &&
+           save.thread != 0;
+}
 
 bool mount_saves_is_abandoned(struct node_mount *mount, const struct mount_inode *inode)
 {

@@ -25,7 +25,7 @@ int mount_saves_mark_created(struct replica_view *view, struct replica_path path
                              struct replica_kv_batch *log, struct replica_save *ret_save);
 /* Loop only. That file is open now. */
 void mount_saves_note_creation(struct node_mount *mount, struct mount_inode *inode,
-                               const struct replica_save *save, pid_t thread);
+                               const struct replica_save *save, pid_t thread, uint64_t open);
 /* Loop only. The last node had the file open for writing. */
 void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode);
 
@@ -34,7 +34,20 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode);
 void mount_saves_note_open(struct node_mount *mount, struct mount_inode *inode,
                            const struct fuse_file_info *info);
 void mount_saves_note_write(const struct mount_change *change, const struct fuse_file_info *info);
+/* A truncation that begins no save. */
+void mount_saves_note_resize(struct node_mount *mount, struct mount_inode *inode);
 void mount_saves_note_fsync(struct node_mount *mount, struct mount_inode *inode);
+/* Not on the loop. The request renames or links `name` in that directory, or that file if name is NULL. This ends
+ * the saves at or below it whose writer is the caller. */
+void mount_saves_note_move(fuse_req_t req, const struct mount_inode *inode, const char *name);
+/* Loop only. The thread syncs the mount's root for its own files, which ends the saves that it has begun. */
+void mount_saves_note_own_sync(struct node_mount *mount, pid_t thread);
+/* In a shared mount: the file gets its first exclusive lock; and that lock is being released. The second is for the
+ * loop, and chooses the saves that the release commits. */
+void mount_saves_note_lock(struct node_mount *mount, struct mount_inode *inode);
+void mount_saves_note_release(struct node_mount *mount, const struct mount_inode *locked);
+/* That commit has succeeded. If the save goes on, later releases do not mean it. */
+void mount_saves_note_published(struct node_mount *mount, struct mount_inode *inode);
 /* Replies to a FLUSH in a mount that is not shared. */
 void mount_saves_flush(fuse_req_t req, struct mount_inode *inode, const struct fuse_file_info *info);
 /* Before a FLUSH in a shared mount releases locks, which commits all files. If the process has been killed, it
@@ -47,6 +60,10 @@ void mount_saves_release(struct node_mount *mount, fuse_ino_t number, const stru
 /* Loop only, every second. Ends the holds that no call ends. */
 void mount_saves_tick(struct node_mount *mount, uint64_t now_ms);
 
+/* Whether a commit that does not mean the file must leave it out. */
+bool mount_saves_is_spared(struct node_mount *mount, const struct mount_inode *inode);
+/* Whether it has a mark that protects it through a rename in a shared mount, and a known writer. */
+bool mount_saves_is_movable(struct node_mount *mount, const struct mount_inode *inode);
 bool mount_saves_is_abandoned(struct node_mount *mount, const struct mount_inode *inode);
 /* Loop only. Whether a commit would replace a committed version of this very file with an unfinished rewrite. */
 bool mount_saves_has_original(struct node_mount *mount, const struct mount_inode *inode);

@@ -104,6 +104,16 @@ static int own_type(struct node_mount *mount, const struct mount_lock *wanted)
     return type;
 }
 
+static bool has_exclusive(struct node_mount *mount, uint64_t key)
+{
+    bool has = false;
+    pthread_mutex_lock(&mount->locks.mutex);
+    REPLICA_LIST_EACH (struct mount_lock, held, mount_locks_of(&mount->locks, key), link)
+        has |= held->type == F_WRLCK;
+    pthread_mutex_unlock(&mount->locks.mutex);
+    return has;
+}
+
 /* A release that a restart has interrupted may have been that of any lock. */
 bool mount_shared_locks_has_part(struct node_mount *mount, const struct mount_inode *inode)
 {
@@ -207,6 +217,8 @@ static void report_table(struct lock_request *request)
 static void set_lock(struct lock_request *request, enum mount_record_kind kind, const struct mount_lock *lock)
 {
     request->had_part = mount_shared_locks_parts_exist(request->mount, request->inode);
+    if (kind == RECORD_LOCK && lock->type == F_WRLCK && !has_exclusive(request->mount, lock->key))
+        mount_saves_note_lock(request->mount, request->inode);
     request->is_release = true; /* Even a new lock can weaken or end another one. */
     mount_shared_locks_table_save(request->mount, 1);
     const int error = change_table(request->mount, kind, lock);
@@ -309,6 +321,12 @@ static void update_file(struct mount_shared_waiter *waiter, int code)
         mount_shared_locks_wal_update(request->mount, request->inode, waiter);
 }
 
+static void publish_for_release(struct lock_request *request)
+{
+    mount_saves_note_release(request->mount, request->inode);
+    mount_shared_locks_publish_all(request->mount, &request->waiter);
+}
+
 static void serve_order(struct gossip_lock_call *call, enum gossip_lock_order order)
 {
     struct lock_request *request = (struct lock_request *)call;
@@ -322,7 +340,7 @@ static void serve_order(struct gossip_lock_call *call, enum gossip_lock_order or
     else if (order == GOSSIP_LOCK_PUBLISH_FILE)
         mount_shared_files_publish(request->mount, request->inode, &request->waiter);
     else
-        mount_shared_locks_publish_all(request->mount, &request->waiter);
+        publish_for_release(request);
 }
 
 /* Requests */

@@ -104,7 +104,8 @@ void mount_shared_locks_table_mark_lost(struct node_mount *mount);
 bool mount_shared_locks_table_refuses_writes(struct node_mount *mount, const struct mount_inode *inode);
 
 /* shared_locks_publish.c */
-/* Ends when all that was written or changed in the view before this call is committed. The caller keeps the mount. */
+/* Ends when all that was written or changed in the view before this call is committed, except the saves that no
+ * release has meant (saves.h). The caller keeps the mount. */
 void mount_shared_locks_publish_all(struct node_mount *mount, struct mount_shared_waiter *waiter);
 
 /* shared_locks_parts.c; any thread */

@@ -1,8 +1,9 @@
-/* The commit of all written files. Each is published as its close would do it, so that its appends are merged; the core puts
+/* The commit of the written files. Each is published as its close would do it, so that its appends are merged; the core puts
  * them into one commit. A publication of the whole view follows, which waits for changes of names whose programs have been
  * interrupted, and takes the edits that were made through the API. */
 #include "fs/mount/locks/shared_locks.h"
 
+#include "fs/mount/edits/saves.h"
 #include "fs/mount/shared/shared_follow.h"
 
 #include <stdlib.h>
@@ -74,7 +75,10 @@ static void publish_files(void *context)
     *all = (struct publication){.waiter = waiter, .files = files, .left = files.n + 1};
     for (size_t i = 0; i < files.n; i++) {
         all->parts[i] = (struct mount_shared_waiter){.done = on_published, .context = all};
-        mount_shared_files_publish(waiter->mount, files.inodes[i], &all->parts[i]);
+        if (mount_saves_is_spared(waiter->mount, files.inodes[i]))
+            end_part(all, 0);
+        else
+            mount_shared_files_publish(waiter->mount, files.inodes[i], &all->parts[i]);
     }
     end_part(all, 0);
 }

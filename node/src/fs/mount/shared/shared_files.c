@@ -53,6 +53,7 @@ void mount_shared_files_end_commit(struct mount_unpublished *file, int code)
     if (code == 0) {
         (void)mount_lookup_at(mount, file->inode, NULL);
         mount_marks_note_commit(mount, file->inode);
+        mount_saves_note_published(mount, file->inode);
     }
     if (code == 0 && forget_if_clean(file))
         mount_shared_files_wake_all(&next_waiters, 0);

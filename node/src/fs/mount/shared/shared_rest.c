@@ -1,5 +1,6 @@
 #include "fs/mount/shared/shared_rest.h"
 
+#include "fs/mount/edits/saves.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/snapshot/shown.h"
 
@@ -130,7 +131,7 @@ static int visit_dirty(void *context, const struct replica_target_name *name)
                                                                              : 0;
 }
 
-static int begin_parts(struct rest *rest, struct replica_view *view)
+static int begin_parts(struct rest *rest, struct replica_view *view, bool spares_saves)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
@@ -139,13 +140,17 @@ static int begin_parts(struct rest *rest, struct replica_view *view)
         rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_PATH, visit_dirty, rest);
     if (rv == 0 && replica_view_info(view)->dirty > 0)
         rv = replica_view_shared_each_dirty(view, REPLICA_TARGET_OBJECT, visit_dirty, rest);
-    for (size_t i = 0; rv == 0 && i < rest->files.n; i++)
-        if (locate(rest->mount, rest->files.inodes[i], text, &path))
-            rv = begin_part(rest, rest->files.inodes[i], path);
+    for (size_t i = 0; rv == 0 && i < rest->files.n; i++) {
+        struct mount_inode *inode = rest->files.inodes[i];
+        if (spares_saves && mount_saves_is_spared(rest->mount, inode))
+            continue;
+        if (locate(rest->mount, inode, text, &path))
+            rv = begin_part(rest, inode, path);
+    }
     return rv;
 }
 
-void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_id *view,
+void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_id *view, bool spares_saves,
                               void (*done)(void *context, int code), void *context)
 {
     struct replica_views *views = mounts_views(mounts);
@@ -167,7 +172,7 @@ void mount_shared_rest_commit(struct node_mounts *mounts, const struct replica_i
                           .context = context};
     if (rest->mount != NULL)
         mounts_keep(rest->mount);
-    count_down(rest, rest->mount != NULL  ? begin_parts(rest, found)
+    count_down(rest, rest->mount != NULL  ? begin_parts(rest, found, spares_saves)
                      : mounts->is_stopped ? REPLICA_E_CANCELLED
                                           : begin_part(rest, NULL, (struct replica_path){"", 0}));
 }
@@ -200,6 +205,17 @@ int mount_shared_rest_check_moved(struct node_mount *mount, struct replica_view 
     return rv;
 }
 
+/* The change then commits the file's previous version under its new name. If another node has changed the file too,
+ * the two must be merged first, and only a commit does that. */
+static bool moves_unfinished(struct node_mount *mount, const struct mount_inode *inode,
+                             struct replica_path path)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+
+    return view != NULL && mount_saves_is_movable(mount, inode) &&
+           replica_view_select_base(view, path, NULL) == REPLICA_E_NOTFOUND;
+}
+
 void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount_shared_moved *moved,
                                     void (*done)(void *context, int code), void *context)
 {
@@ -219,7 +235,8 @@ void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount
     mounts_keep(mount);
     int rv = mount_shared_files_hold(mount, &rest->files);
     for (size_t i = 0; rv == 0 && i < rest->files.n; i++)
-        if (is_moved(mount, rest->files.inodes[i], moved, text, &own))
+        if (is_moved(mount, rest->files.inodes[i], moved, text, &own) &&
+            !moves_unfinished(mount, rest->files.inodes[i], own))
             rv = begin_part(rest, rest->files.inodes[i], own);
     count_down(rest, rv);
 }

@@ -9,6 +9,7 @@
 #include "fs/mount/mount.h"
 #include "fs/mountd/client.h"
 #include "replica/plural.h"
+#include "tools/cli/killed.h"
 #include "tools/cli/mount/covered.h"
 #include "tools/cli/mount/dead.h"
 #include "tools/cli/mount/fusermount.h"
@@ -606,6 +607,20 @@ static int check_unused(struct cli *cli, const char *path)
     return code;
 }
 
+/* The view may be gone afterwards, so the files that its last commit will leave out are listed first. */
+static int remove_mount_and_tell(struct cli *cli, const char *path)
+{
+    struct replica_path_set abandoned = {0};
+
+    cli_killed_list(cli, &cli->view, CLI_KILLED_ABANDONED, &abandoned);
+    const int code = remove_mount(cli, path);
+    if (code == 0)
+        cli_killed_tell_omitted(path, &abandoned);
+
+    replica_path_set_close(&abandoned);
+    return code;
+}
+
 /* The node may stall at any moment, so only child processes make calls into the mount. */
 static int unmount(struct cli *cli, char path[PATH_MAX], bool *ret_is_by_node)
 {
@@ -639,7 +654,7 @@ static int unmount(struct cli *cli, char path[PATH_MAX], bool *ret_is_by_node)
     if (code != 0)
         return code;
     note_view(cli, path);
-    code = remove_mount(cli, path);
+    code = remove_mount_and_tell(cli, path);
     *ret_is_by_node = !is_mounted(path);
     if (*ret_is_by_node)
         return code;

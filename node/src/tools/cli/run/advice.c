@@ -5,6 +5,7 @@
 #include "platform/process/quote.h"
 #include "replica/plural.h"
 #include "replica/view_aside.h"
+#include "tools/cli/killed.h"
 #include "tools/cli/mount/covered.h"
 #include "tools/cli/mount/last_explicit.h"
 #include "tools/cli/output/format.h"
@@ -235,6 +236,16 @@ static bool is_aside_of(const struct remora_view *view, const char *name)
         if (strcmp(replica_view_aside_name(&id, ms).text, name) == 0)
             return true;
     return false;
+}
+
+void advice_tell_killed(struct cli *cli, const struct mount_words *words, const struct remora_view *view)
+{
+    struct replica_path_set paths = {0};
+
+    cli_killed_list(cli, view, CLI_KILLED_ABANDONED, &paths);
+    cli_killed_list(cli, view, CLI_KILLED_MOVED, &paths);
+    cli_killed_tell_omitted(words->volume, &paths);
+    replica_path_set_close(&paths);
 }
 
 /* A node that has stopped since cannot report what it has set aside, so the directories are found by their

@@ -25,6 +25,8 @@ void advice_tell_left_to_node(const struct mount_words *words);
 void advice_tell_stragglers(const struct stragglers_found *found);
 void advice_tell_later_files(const struct mount_words *words, const char *view_label, bool are_published);
 
+/* For a writable mount, after its last commit. Names the files of killed programs that are not published. */
+void advice_tell_killed(struct cli *cli, const struct mount_words *words, const struct remora_view *view);
 /* For a mount with automatic commits whose program has failed. began_ms is the wall time at which the run began. */
 void advice_tell_aside(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
                        uint64_t began_ms);

@@ -5,6 +5,7 @@
 #include "client/socket_path.h"
 #include "platform/config/mount_words.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/killed.h"
 #include "tools/cli/mount/group.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/mount/options.h"
@@ -428,6 +429,30 @@ static int check_refusals(struct run *run, const struct run_place *place)
                : 0;
 }
 
+/* A pipeline such as `python train.py | tee log` exits with 0 after the OOM killer has ended the trainer. The commit
+ * for a success would then replace a checkpoint by a part of its successor. 0 or an exit code. */
+static int check_torn(struct run *run)
+{
+    int code = 0;
+
+    for (size_t i = 0; i < run->n && code == 0; i++) {
+        const struct run_place *place = &run->places[i];
+        struct replica_path_set torn = {0};
+
+        if (mount_options_publishes(&place->words.options))
+            cli_killed_list(run->cli, &place->view, CLI_KILLED_TORN, &torn);
+        if (torn.n > 0) {
+            const struct replica_path path = replica_path_set_at(&torn, 0);
+            code = cli_fail(CLI_FAILED,
+                            "%s: a program was killed or has crashed while it was replacing %.*s, so the run "
+                            "counts as failed",
+                            place->words.volume, (int)path.size, path.text);
+        }
+        replica_path_set_close(&torn);
+    }
+    return code;
+}
+
 /* Publishes what is to be published, and lets go of all that holds nothing more. 0 or the first exit code. */
 static int end_places(struct run *run, bool has_run, bool has_succeeded)
 {
@@ -456,6 +481,8 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
         const bool is_automatic = is_writable && commits_automatically(place);
 
         /* A job can succeed although one of its programs was killed, or has lost a conflict. */
+        if (is_writable && has_run)
+            advice_tell_killed(run->cli, &place->words, &place->view);
         if (is_automatic && has_run && code == 0 && !place->has_told_aside)
             advice_tell_aside(run->cli, &place->words, &place->view, run->began_ms);
         if (is_automatic && has_failed)
@@ -518,6 +545,7 @@ static int hand_over(struct run *run, const struct stragglers_found *found, bool
             continue;
 
         const int code = hand_over_place(run, &run->places[i], has_succeeded && first == 0);
+        advice_tell_killed(run->cli, &run->places[i].words, &run->places[i].view);
         if (first == 0)
             first = code;
     }
@@ -696,6 +724,8 @@ static int run_command(struct run *run)
     for (size_t i = 0; i < run->n && has_run; i++)
         if (!command_place_is_inner(places, i))
             advice_tell_beneath(&run->places[i].words, run->places[i].place.path, run->began_ms);
+    if (has_run && code == 0)
+        code = check_torn(run);
 
     if (found.n > 0) {
         published = hand_over(run, &found, code == 0);

@@ -1,0 +1,77 @@
+#include "services/api/view_killed.h"
+
+#include <string.h>
+
+static void pack_paths(struct api_pack *out, const char *key, const struct replica_path_set *paths)
+{
+    if (paths->n == 0)
+        return;
+
+    api_pack_list(out, key);
+    for (size_t i = 0; i < paths->n && i < REPLICA_VIEW_UNFINISHED_NAMED_MAX; i++) {
+        const struct replica_path path = replica_path_set_at(paths, i);
+        api_pack_str(out, NULL, path.text, path.size);
+    }
+    api_pack_end(out);
+}
+
+/* After an error of the store, the lists are shorter. */
+void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
+{
+    struct replica_path_set abandoned = {0}, torn = {0};
+
+    /* Nothing of a scratch view is ever published. */
+    if (replica_view_info(view)->options.mount.is_scratch)
+        return;
+
+    (void)replica_view_unfinished_list_abandoned(view, &abandoned);
+    (void)replica_view_unfinished_list_torn(view, &torn);
+    pack_paths(out, "abandoned", &abandoned);
+    pack_paths(out, "torn", &torn);
+    pack_paths(out, "unfinished_paths", replica_view_unfinished_moved(view));
+
+    replica_path_set_close(&abandoned);
+    replica_path_set_close(&torn);
+}
+
+static bool is_in_directory(struct replica_view *view, const char *directory, struct replica_path path)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_version version = {0};
+    struct replica_path copy;
+
+    if (directory[0] == '\0' ||
+        replica_path_join((struct replica_path){directory, strlen(directory)}, path, text, &copy) != 0)
+        return false;
+
+    const int rv = replica_view_lookup(view, copy, &version);
+    replica_version_close(&version);
+    return rv == 0;
+}
+
+/* An explicit commit takes such a file, unless another node has saved its path since. */
+static bool was_taken(struct replica_view *view, struct replica_path path, const char *aside)
+{
+    enum replica_view_file_state state;
+
+    if (replica_view_unfinished_state(view, path, &state) == 0 && state == REPLICA_VIEW_FILE_ABANDONED)
+        return false;
+    return !is_in_directory(view, aside, path);
+}
+
+void api_view_killed_pack_commit(struct api_pack *out, struct replica_view *view,
+                                 const struct replica_path_set *abandoned, bool is_explicit,
+                                 const char *aside)
+{
+    struct replica_path_set partial = {0}, omitted = {0};
+
+    for (size_t i = 0; i < abandoned->n; i++) {
+        const struct replica_path path = replica_path_set_at(abandoned, i);
+        (void)replica_path_set_add(is_explicit && was_taken(view, path, aside) ? &partial : &omitted, path);
+    }
+    pack_paths(out, "partial", &partial);
+    pack_paths(out, "omitted", &omitted);
+
+    replica_path_set_close(&partial);
+    replica_path_set_close(&omitted);
+}

@@ -1,0 +1,61 @@
+#include "tools/cli/killed.h"
+
+#include "tools/cli/view.h"
+
+#include <string.h>
+
+struct search {
+    const struct remora_view *view;
+    const char *key;
+    struct replica_path_set *paths;
+};
+
+static void add_paths(void *context, const struct cli_value *view)
+{
+    const struct search *search = context;
+    const struct replica_id id = cli_value_id(view, "view");
+    if (memcmp(id.bytes, search->view->id, sizeof id.bytes) != 0)
+        return;
+
+    CLI_EACH (item, view, search->key) {
+        const char *text = cli_value_text(item, NULL);
+        if (text[0] != '\0')
+            (void)replica_path_set_add(search->paths, (struct replica_path){text, strlen(text)});
+    }
+}
+
+void cli_killed_list(struct cli *cli, const struct remora_view *view, enum cli_killed_list list,
+                     struct replica_path_set *paths)
+{
+    static const char *const KEYS[] = {[CLI_KILLED_ABANDONED] = "abandoned",
+                                       [CLI_KILLED_TORN] = "torn",
+                                       [CLI_KILLED_MOVED] = "unfinished_paths"};
+    struct search search = {.view = view, .key = KEYS[list], .paths = paths};
+
+    (void)cli_view_each(cli, &(struct cli_view_query){0}, add_paths, &search);
+}
+
+void cli_killed_tell_omitted(const char *place, const struct replica_path_set *paths)
+{
+    for (size_t i = 0; i < paths->n; i++) {
+        const struct replica_path path = replica_path_set_at(paths, i);
+        cli_warn("%s: %.*s is not published, because its writer was killed during the save", place,
+                 (int)path.size, path.text);
+    }
+}
+
+void cli_killed_tell_commit(const struct cli *cli, const struct remora_commit *commit)
+{
+    for (size_t i = 0; i < commit->partial_n; i++)
+        cli_warn(
+            "%s is published as far as it was written, although its writer was killed; `remora log` lists "
+            "its earlier versions",
+            commit->partial[i]);
+
+    /* A run names them at its end, together with those that earlier commits have set aside. */
+    if (cli->args.verb->run == cli_verb_run)
+        return;
+
+    for (size_t i = 0; i < commit->omitted_n; i++)
+        cli_warn("%s is not published, because its writer was killed during the save", commit->omitted[i]);
+}

@@ -1,0 +1,350 @@
+/* The trailing removals share a *round*, whose number is in their tombstones. A finished change begins the next
+ * round, and so releases any number of them with one write. The round and its saves have a record, because a
+ * node that is killed during the save must still undo the removals. */
+#include "replica/view_removals.h"
+
+#include "replica/error.h"
+#include "replica/journal.h"
+#include "replica/mutant.h"
+#include "view/view_unfinished.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* Release 0.6 wrote this number into the removals that were waiting for an abandoned file. */
+#define FIRST_ROUND 2
+
+/* The record is written again for each save. The first of many ranks' files protect the removals as well. */
+#define SAVES_MAX 16
+
+/* The record */
+
+struct removals_key {
+    uint8_t kind, view[REPLICA_ID_SIZE], suffix;
+};
+
+struct stored_round {
+    uint64_t round;
+    bool are_trailing;
+    const uint8_t *saves; /* as replica_path_set_pack writes them */
+    size_t saves_n;
+};
+
+static struct removals_key removals_key_of(const struct replica_view *view)
+{
+    struct removals_key key = {.kind = 'j', .suffix = 'r'};
+
+    memcpy(key.view, view->info.options.id.bytes, sizeof key.view);
+    return key;
+}
+
+static void code_round(struct replica_codec *c, struct stored_round *stored)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &stored->round, UINT64_MAX >> 1);
+    replica_codec_bool(c, &stored->are_trailing);
+    replica_codec_bin(c, &stored->saves, &stored->saves_n, (size_t)SAVES_MAX * 2 * REPLICA_PATH_MAX);
+    replica_codec_end(c);
+}
+
+static void save_round(struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct removals_key key = removals_key_of(view);
+    struct replica_buffer saves = {0};
+
+    replica_path_set_pack(&saves, &view->removals.saves);
+    struct stored_round stored = {.round = view->removals.round,
+                                  .are_trailing = view->removals.are_trailing,
+                                  .saves = saves.data,
+                                  .saves_n = saves.size};
+    if (saves.failed)
+        log->failed = true;
+    else
+        REPLICA_RECORD_PUT(log, &key, sizeof key, code_round, &stored);
+
+    view->removals.is_saved = true;
+    replica_buffer_close(&saves);
+}
+
+static int read_round(struct view_removals *removals, const struct replica_buffer *value)
+{
+    struct stored_round stored = {0};
+
+    int rv = REPLICA_RECORD_DECODE(value->data, value->size, code_round, &stored);
+    if (rv == 0)
+        rv = replica_path_set_read(stored.saves, stored.saves_n, &removals->saves);
+    if (rv != 0)
+        return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
+    if (stored.round < FIRST_ROUND || removals->saves.n > SAVES_MAX)
+        return REPLICA_E_CORRUPT;
+
+    removals->round = stored.round;
+    removals->are_trailing = stored.are_trailing;
+    removals->is_saved = true;
+    return 0;
+}
+
+void view_removals_init(struct replica_view *view)
+{
+    view->removals = (struct view_removals){.round = FIRST_ROUND, .ticket = 1};
+}
+
+int view_removals_load(struct replica_view *view)
+{
+    const struct removals_key key = removals_key_of(view);
+    struct replica_buffer value = {0};
+
+    int rv = replica_kv_get(view->views->log, &key, sizeof key, &value);
+    if (rv == 0)
+        rv = read_round(&view->removals, &value);
+    replica_buffer_close(&value);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    if (!view->may_have_abandoned)
+        return 0;
+
+    /* Release 0.6 did not record for which file its removals were waiting. The root stands for any. */
+    view->removals.are_trailing = true;
+    return replica_path_set_add(&view->removals.saves, (struct replica_path){"", 0});
+}
+
+void view_removals_forget(const struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct removals_key key = removals_key_of(view);
+
+    if (view->removals.is_saved)
+        replica_kv_batch_delete(log, &key, sizeof key);
+}
+
+void view_removals_close(struct replica_view *view)
+{
+    replica_path_set_close(&view->removals.saves);
+    replica_path_set_close(&view->removals.directory);
+}
+
+/* Events */
+
+void replica_view_removals_release(struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct view_removals *removals = &view->removals;
+    if (!removals->are_trailing || REPLICA_MUTANT(REMOVALS_OUTLAST_CHANGE))
+        return;
+
+    view_removals_close(view);
+    *removals = (struct view_removals){.round = removals->round + 1, .ticket = removals->ticket + 1};
+    save_round(view, log);
+}
+
+/* Removals are trailing from here on, and the saves that have begun by now are no later ones. */
+static void forget_saves(struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct view_removals *removals = &view->removals;
+    const bool is_record_outdated = removals->saves.n > 0 || !removals->are_trailing;
+
+    removals->are_trailing = true;
+    if (!REPLICA_MUTANT(REMOVALS_AWAIT_EARLIER_SAVE)) {
+        removals->ticket++;
+        replica_path_set_close(&removals->saves);
+    }
+    if (is_record_outdated)
+        save_round(view, log);
+}
+
+/* A directory is no change if it turns out to be that of the next save. So it narrows which saves count. */
+static void note_directory(struct replica_view *view, struct replica_path full, struct replica_kv_batch *log)
+{
+    struct replica_path_set *directory = &view->removals.directory;
+    if (!view->removals.are_trailing)
+        return;
+
+    /* No file can lie in both directories. */
+    if (directory->n > 0 && !replica_path_set_covers(directory, directory->n, full)) {
+        replica_view_removals_release(view, log);
+        return;
+    }
+
+    forget_saves(view, log);
+    replica_path_set_close(directory);
+    if (replica_path_set_add(directory, full) != 0)
+        replica_view_removals_release(view, log);
+}
+
+/* Whether other nodes can stay at the instant before the removal. */
+static bool can_wait(const struct replica_view *view, const struct replica_target_name *name,
+                     const struct view_record *beneath)
+{
+    /* They never got the version that the file had then. */
+    if (beneath != NULL && beneath->generation >= view->dirty_low)
+        return false;
+
+    /* SQLite would apply the journal to the newer database. */
+    return replica_journal_database_size(name->path) == 0;
+}
+
+static bool has_draft(const struct view_record *record)
+{
+    return !record->tombstone && record->entry.kind == REPLICA_KIND_FILE &&
+           record->entry.blob.kind == REPLICA_BLOB_DRAFT;
+}
+
+/* Whether the record only creates a file for a writer, or gives it a new draft. */
+static bool is_left_to_mount(const struct view_record *record, const struct view_record *beneath)
+{
+    if (!has_draft(record))
+        return false;
+    if (beneath == NULL)
+        return true;
+
+    /* The files of a removed directory cannot stay below a file. */
+    if (beneath->tombstone)
+        return beneath->entry.kind != REPLICA_KIND_DIRECTORY;
+
+    /* With the same draft, it changes attributes. Those of a file that is being saved are part of the save. */
+    const bool has_same_draft = has_draft(beneath) && beneath->entry.blob.draft == record->entry.blob.draft;
+    return !has_same_draft || record->wait != VIEW_WAIT_NONE;
+}
+
+void view_removals_note(struct replica_view *view, enum view_removals_event event,
+                        const struct replica_target_name *name, const struct view_record *beneath,
+                        struct view_record *record, struct replica_kv_batch *log)
+{
+    const bool is_directory = !record->tombstone && record->entry.kind == REPLICA_KIND_DIRECTORY;
+    assert(record->removal_round == 0);
+
+    if (event == VIEW_REMOVALS_REMOVE && can_wait(view, name, beneath)) {
+        record->removal_round = view->removals.round;
+        forget_saves(view, log);
+    } else if (event == VIEW_REMOVALS_WRITE && is_directory) {
+        note_directory(view, name->path, log);
+    } else if (event != VIEW_REMOVALS_WRITE || !is_left_to_mount(record, beneath)) {
+        replica_view_removals_release(view, log);
+    }
+}
+
+uint32_t replica_view_removals_ticket(const struct replica_view *view)
+{
+    return view->removals.are_trailing ? view->removals.ticket : 0;
+}
+
+bool replica_view_removals_await(struct replica_view *view, uint32_t ticket, struct replica_path path,
+                                 struct replica_kv_batch *log)
+{
+    struct view_removals *removals = &view->removals;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path full;
+
+    if (ticket == 0 || ticket != replica_view_removals_ticket(view) || removals->saves.n == SAVES_MAX)
+        return false;
+    if (replica_path_join(view->info.options.sub, path, text, &full) != 0)
+        return false;
+    if (removals->directory.n > 0 && !replica_path_set_covers(&removals->directory, 1, full))
+        return false;
+
+    /* Without memory the removals are published, as on a local disk. */
+    if (replica_path_set_add(&removals->saves, path) != 0)
+        return false;
+
+    save_round(view, log);
+    return true;
+}
+
+/* Commits */
+
+static bool has_awaited_save(const struct view_removals *removals, const struct replica_path_set *files)
+{
+    for (size_t i = 0; i < files->n && removals->saves.n > 0; i++)
+        if (replica_path_set_covers(&removals->saves, removals->saves.n, replica_path_set_at(files, i)))
+            return true;
+    return false;
+}
+
+/* The wait also ends if the clock has been set back. */
+static bool is_within_limit(const struct view_removals *removals, uint64_t time_ms)
+{
+    if (REPLICA_MUTANT(UNFINISHED_REMOVALS_WITHOUT_LIMIT))
+        return true;
+    return time_ms >= removals->since_ms && time_ms - removals->since_ms < REPLICA_VIEW_HOLD_LIMIT_MS;
+}
+
+bool view_removals_review(struct replica_view *view, const struct replica_path_set *unfinished,
+                          uint64_t time_ms, struct replica_kv_batch *log)
+{
+    struct view_removals *removals = &view->removals;
+
+    if (removals->since_ms == 0)
+        removals->since_ms = time_ms;
+    if (has_awaited_save(removals, unfinished) && is_within_limit(removals, time_ms) &&
+        !REPLICA_MUTANT(UNFINISHED_AFTER_ROTATION))
+        return true;
+
+    removals->since_ms = 0;
+    replica_view_removals_release(view, log);
+    return false;
+}
+
+/* A target is visited when the scan of the index comes to its newest record. */
+static int visit_if_trailing(struct replica_view *view, const struct replica_scan *scan,
+                             view_removals_visit_fn visit, void *context)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct view_record record = {0};
+
+    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &name);
+    if (rv == 0)
+        rv = view_record_find(view, &name, &record);
+
+    const bool is_newest = rv == 0 && record.generation == replica_u64_decode(scan->rest);
+    if (is_newest && record.removal_round == view->removals.round)
+        rv = visit(view, &name, context);
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int view_removals_each(struct replica_view *view, uint64_t high, view_removals_visit_fn visit, void *context)
+{
+    struct map_key first;
+    view_index_generation_key(view, view->dirty_low, &first);
+
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= high)
+        scan.rv = visit_if_trailing(view, &scan, visit, context);
+    return replica_scan_end(&scan);
+}
+
+struct undoing {
+    struct replica_kv_batch *log;
+    uint64_t n;
+};
+
+static int undo_removal(struct replica_view *view, const struct replica_target_name *name, void *context)
+{
+    struct undoing *undoing = context;
+
+    undoing->n++;
+    return view_previous_uncover(view, name, undoing->log);
+}
+
+int view_removals_undo(struct replica_view *view, const struct replica_path_set *failed,
+                       struct replica_kv_batch *log, uint64_t *ret_n)
+{
+    struct undoing undoing = {.log = log};
+    int rv = 0;
+
+    if (has_awaited_save(&view->removals, failed) && !REPLICA_MUTANT(ABANDONED_WITHOUT_REMOVALS))
+        rv = view_removals_each(view, view->generation, undo_removal, &undoing);
+
+    if (undoing.n > 0) {
+        if (view->move != NULL)
+            view->move->stale = true;
+        free(view->scan);
+        view->scan = NULL;
+        view->undone++;
+        view_lookup_forget_all(view);
+    }
+
+    if (rv == 0)
+        *ret_n = undoing.n;
+    return rv;
+}

@@ -174,22 +174,27 @@ static void the_publication_of_a_shared_view_leaves_a_save_out(void **state)
     end();
 }
 
+static int commit_group(void)
+{
+    const struct gossip_group_call group = {.name = "step-1", .size = 1};
+    return world_call_wait(
+        three.world, world_view_group_commit_start(three.world, WRITER, &three.views[WRITER], &group, 0));
+}
+
 static void a_group_commit_fails_if_a_writer_was_killed(void **state)
 {
     (void)state;
     begin(0 /* manual */);
-    assert_int_equal(world_tag_enable_shared(three.world, WRITER, "v"), 0); /* and group commits with them */
+    assert_int_equal(world_tag_enable_shared(three.world, WRITER, "models"),
+                     0); /* and group commits with them */
     begin_rewrite("half");
     set_mark(REPLICA_VIEW_MARK_ABANDONED);
 
-    struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_COMMIT, .view = three.views[WRITER], .group = {.name = "step-1", .size = 1}};
-    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &request)),
-                     REPLICA_E_REFUSED);
+    assert_int_equal(commit_group(), REPLICA_E_REFUSED);
     test_see(&three, READER, "run/model", "good");
 
     begin_rewrite("whole");
-    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &request)), 0);
+    assert_int_equal(commit_group(), 0);
     test_see(&three, READER, "run/model", "whole");
     end();
 }

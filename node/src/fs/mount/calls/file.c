@@ -369,8 +369,8 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
             node_file_use_open(inode->file);
         if (!mount->options.read_only && !mount_file_may_write(info) && !(info->flags & O_DIRECT))
             mount_pages_fill(mount, inode);
-        mount_saves_note_open(mount, inode, info);
         info->fh = mount_request;
+        mount_saves_note_open(mount, inode, info);
         if (!mount_weights_preload(req, inode, number, info))
             mount_file_finish_open(req, inode, number, info);
     } else {

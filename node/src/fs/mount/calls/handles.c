@@ -130,13 +130,18 @@ static void save_handle(struct node_mount *mount, const struct mount_handle *han
 {
     const struct record_open record = {
         .handle = handle->id, .inode = handle->inode->number, .is_writer = handle->is_writer};
-    mount_journal_append(&mount->inodes.journal, RECORD_OPEN, &record, sizeof record, NULL, 0);
+    const struct record_opening opening = {.thread = handle->opening.thread,
+                                           .access = (uint16_t)handle->opening.access,
+                                           .begins_save = handle->opening.begins_save};
+    mount_journal_append(&mount->inodes.journal, RECORD_OPEN, &record, sizeof record, &opening,
+                         sizeof opening);
     if (handle->position.size > 0)
         save_position(mount, handle);
 }
 
 /* Errors: EXISTS, NOMEM. */
-static int add_handle(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer)
+static int add_handle(struct node_mount *mount, uint64_t id, struct mount_inode *inode, bool is_writer,
+                      struct mount_opening opening)
 {
     const bool is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
     struct mount_handle *handle;
@@ -158,6 +163,7 @@ static int add_handle(struct node_mount *mount, uint64_t id, struct mount_inode 
                                     .inode = inode,
                                     .is_directory = is_directory,
                                     .is_writer = is_writer,
+                                    .opening = opening,
                                     .looked_up_s = inode->names == NULL ? 0 : inode->names->looked_up_s};
     save_handle(mount, handle);
     if (!is_directory && inode->source->handles == 1)
@@ -197,12 +203,9 @@ int mount_handles_open(struct node_mount *mount, uint64_t id, struct mount_inode
     int rv;
     pthread_mutex_lock(&mount->inodes.lock);
     unused.is_directory = inode->found.kind == REPLICA_KIND_DIRECTORY;
-    rv = add_handle(mount, id, inode, is_writer);
-    if (rv == 0) {
-        struct mount_handle *handle = find_handle(mount, id);
-        handle->opening = opening;
-        mount_twins_note_use(mount, handle);
-    }
+    rv = add_handle(mount, id, inode, is_writer, opening);
+    if (rv == 0)
+        mount_twins_note_use(mount, find_handle(mount, id));
     pthread_mutex_unlock(&mount->inodes.lock);
     if (rv != 0)
         release_inode(mount, &unused);
@@ -219,6 +222,35 @@ struct mount_opening mount_handles_opening(struct node_mount *mount, uint64_t id
         opening = handle->opening;
     pthread_mutex_unlock(&mount->inodes.lock);
     return opening;
+}
+
+static bool is_writer_of(const struct mount_handle *handle, const struct mount_inode *inode, pid_t thread)
+{
+    return handle != NULL && handle->inode == inode && handle->is_writer && handle->opening.thread == thread;
+}
+
+uint64_t mount_handles_note_truncation(struct node_mount *mount, const struct mount_inode *inode,
+                                       pid_t thread, uint64_t likely)
+{
+    struct mount_handle *last = NULL;
+    if (thread == 0)
+        return 0;
+    if (inode->writers == 1 && is_writer_of(find_handle(mount, likely), inode, thread))
+        return likely;
+
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        if (is_writer_of(handle, inode, thread) && (last == NULL || handle->id > last->id))
+            last = handle;
+    if (last == NULL)
+        return 0;
+
+    /* The next node must tell it from the file's other handles. These keep the source while its record is replaced. */
+    if (inode->writers > 1 && !last->opening.begins_save) {
+        last->opening.begins_save = true;
+        mount_journal_append(&mount->inodes.journal, RECORD_CLOSE, &last->id, sizeof last->id, NULL, 0);
+        save_handle(mount, last);
+    }
+    return last->id;
 }
 
 static bool has_thread(const pid_t *threads, size_t n, pid_t thread)
@@ -386,6 +418,10 @@ void mount_handles_reopen(struct node_mount *mount)
 {
     REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
         reopen_file(mount, handle->inode);
+
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        if (handle->is_writer && (handle->opening.begins_save || handle->inode->writers == 1))
+            mount_saves_restore_writer(mount, handle);
 }
 
 void mount_handles_disown(struct node_mount *mount)
@@ -413,7 +449,15 @@ static int restore_open(struct node_mount *mount, struct mount_record *from)
     if (!mount_journal_shift(from, &record, sizeof record) ||
         (inode = mount_inodes_peek(&mount->inodes, record.inode)) == NULL)
         return REPLICA_E_CORRUPT;
-    rv = add_handle(mount, record.handle, inode, record.is_writer != 0);
+
+    struct record_opening saved = {0};
+    struct mount_opening opening = {0};
+    if (mount_journal_shift(from, &saved, sizeof saved) && saved.thread >= 0 &&
+        saved.access <= MOUNT_ACCESS_WRITES_ONLY)
+        opening =
+            (struct mount_opening){saved.thread, (enum mount_access)saved.access, saved.begins_save != 0};
+
+    rv = add_handle(mount, record.handle, inode, record.is_writer != 0, opening);
     return rv == REPLICA_E_EXISTS ? REPLICA_E_CORRUPT : rv;
 }
 

@@ -16,17 +16,21 @@
 
 enum mount_access { MOUNT_ACCESS_UNKNOWN, MOUNT_ACCESS_READS, MOUNT_ACCESS_WRITES_ONLY };
 
-/* Who has opened a file, and how. The journal does not have this, so it is zero after a restart. */
+/* Who has opened a file, and how. It is zero if a node of 0.6 has served that call. */
 struct mount_opening {
     pid_t thread;
     enum mount_access access;
+    bool begins_save; /* It has created or truncated the file. */
 };
 
 static inline struct mount_opening mount_opening_of(fuse_req_t req, const struct fuse_file_info *info)
 {
     const bool writes_only = (info->flags & O_ACCMODE) == O_WRONLY;
-    return (struct mount_opening){fuse_req_ctx(req)->pid,
-                                  writes_only ? MOUNT_ACCESS_WRITES_ONLY : MOUNT_ACCESS_READS};
+
+    /* The kernel passes O_CREAT only with the request that creates the file, and O_TRUNC only to a shared mount. */
+    return (struct mount_opening){.thread = fuse_req_ctx(req)->pid,
+                                  .access = writes_only ? MOUNT_ACCESS_WRITES_ONLY : MOUNT_ACCESS_READS,
+                                  .begins_save = (info->flags & (O_CREAT | O_TRUNC)) != 0};
 }
 
 struct mount_handle {
@@ -55,6 +59,10 @@ void mount_handles_free_all(struct node_mount *mount);
 struct mount_handle *mount_handles_find(struct node_mount *mount, uint64_t id);
 /* How the handle was opened. It may be closed meanwhile. */
 struct mount_opening mount_handles_opening(struct node_mount *mount, uint64_t id);
+/* Lock held. The thread truncates the file without naming a handle, as the kernel does for O_TRUNC. Returns the
+ * handle that this thread has opened last for writing, or 0. `likely` is tried first. */
+uint64_t mount_handles_note_truncation(struct node_mount *mount, const struct mount_inode *inode,
+                                       pid_t thread, uint64_t likely);
 /* Lists the known threads that have opened files, each once. Returns their number, or `max` if there may be more. */
 size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max);
 /* position is taken. */

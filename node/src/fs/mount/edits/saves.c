@@ -98,7 +98,10 @@ int mount_saves_mark(const struct mount_change *change, struct replica_view *vie
     pthread_mutex_lock(&mount->inodes.lock);
     replica_save_begin(&save->rules, path, change->had_data, replica_view_removals_ticket(view),
                        node_now_ms());
-    set_writer(mount, save, change->thread, change->info.fh);
+    uint64_t open = change->info.fh;
+    if (open == 0)
+        open = mount_handles_note_truncation(mount, change->inode, change->thread, save->open);
+    set_writer(mount, save, change->thread, open);
     if (state != REPLICA_VIEW_FILE_UNFINISHED)
         save->has_original = state == REPLICA_VIEW_FILE_CHANGED && save->rules.replaces;
 
@@ -205,8 +208,22 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     replica_save_restore(&inode->save.rules, path, state, has_sample ? sample : NULL, times.size,
                          node_now_ms());
-    set_writer(mount, &inode->save, 0 /* thread */, 0 /* open */); /* The journal has neither. */
-    mount->saves.has_waiting_removals = true;                      /* They may be. */
+    set_writer(mount, &inode->save, 0 /* thread */, 0 /* open */);
+    mount->saves.has_waiting_removals = true; /* They may be. */
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* A handle is the id of its request, and the kernel numbers these in ascending order. */
+void mount_saves_restore_writer(struct node_mount *mount, const struct mount_handle *handle)
+{
+    struct mount_inode_save *save = &handle->inode->save;
+    assert(handle->is_writer);
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (save->rules.state == REPLICA_SAVE_HELD && handle->id > save->open) {
+        save->open = handle->id;
+        save->thread = handle->opening.thread;
+    }
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -248,6 +265,10 @@ void mount_saves_note_open(struct node_mount *mount, struct mount_inode *inode,
 
     if (save->state != REPLICA_SAVE_HELD && !is_being_abandoned)
         replica_save_open(save, state, info->flags & O_APPEND);
+
+    /* A truncation may follow, for which this spares a search. */
+    if (save->state != REPLICA_SAVE_HELD)
+        inode->save.open = info->fh;
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -391,7 +412,7 @@ void mount_saves_note_published(struct node_mount *mount, struct mount_inode *in
 
 /* Closes */
 
-/* After a restart, any open may be the one that has begun the save. */
+/* If that is unknown, any open may be the one that has begun the save. */
 static bool has_hold(const struct mount_inode_save *save, uint64_t handle)
 {
     return save->open == 0 || save->open == handle;
@@ -418,7 +439,7 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, struc
     if (closer.fate != MOUNTD_CLOSER_KILLED && closer.fate != MOUNTD_CLOSER_CRASHED)
         return false;
 
-    /* The thread that has opened the file may be gone, and a restart forgets it. In doubt, the file must not be
+    /* The thread that has opened the file may be gone. In doubt, the file must not be
      * published. But a writer that has closed it cannot be the one that is closing it again. */
     pthread_mutex_lock(&mount->inodes.lock);
     const bool is_writer = closer.identity == MOUNTD_CLOSER_OPENER || !save->may_be_closed;

@@ -123,6 +123,12 @@ struct record_open {
     uint64_t handle, inode, is_writer;
 };
 
+/* It follows a record_open, unless release 0.6 has written that (struct mount_opening). */
+struct record_opening {
+    int32_t thread;
+    uint16_t access, begins_save;
+};
+
 /* Where the data of an open file is, which matters once no name leads to it. */
 struct record_source {
     uint64_t inode, draft;

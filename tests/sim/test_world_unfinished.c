@@ -70,7 +70,8 @@ static void write_draft(const char *path, const char *text)
 
 static int mark_model(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
-    (void)replica_view_removals_await(view, replica_view_removals_ticket(view), PATH("run/model"), log);
+    (void)replica_view_removals_begin_save(view, PATH("run/model"), log);
+    (void)replica_view_removals_await(view, PATH("run/model"), log);
     return replica_view_unfinished_mark(view, PATH("run/model"), *(const enum replica_view_mark *)context,
                                         log);
 }

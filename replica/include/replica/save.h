@@ -37,7 +37,6 @@ struct replica_save {
     uint64_t began_ms;   /* of the hold */
     uint64_t written_ms; /* the first write since then */
     uint64_t end;        /* of the highest write since then */
-    uint32_t removals;   /* the ticket of those that the save follows, until the view is told; 0: none */
     uint8_t state;       /* enum replica_save_state */
     uint8_t recorded;    /* the enum replica_view_mark that the view has */
     bool replaces : 1;   /* An earlier version has to be protected. */
@@ -47,6 +46,8 @@ struct replica_save {
     bool is_binary : 1;     /* A write was not. */
     bool has_line : 1;      /* A write has ended a line. */
     bool may_be_closed : 1; /* The writer has closed a descriptor, and has not written since. */
+    bool
+        follows_removals : 1; /* The caller sets this when the save begins, and clears it when it tells the view. */
     bool is_awaited : 1;    /* Removals wait for the save, or did. */
     bool is_torn : 1;       /* REPLICA_VIEW_MARK_TORN */
     bool has_finished : 1;  /* A change is finished. The caller clears this, and releases the removals. */
@@ -62,10 +63,8 @@ struct replica_save_write {
 
 /* A writer opens a file that is not held, and that the view shows in that state. The last open decides about a log. */
 void replica_save_open(struct replica_save *save, enum replica_view_file_state state, bool appends);
-/* A writer has created the file, or has truncated it to zero. `replaces` says that it had data before, and
- * `removals` is the view's replica_view_removals_ticket. */
-void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint32_t removals,
-                        uint64_t now_ms);
+/* A writer has created the file, or has truncated it to zero. `replaces` says that it had data before. */
+void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint64_t now_ms);
 /* The last node had the file open for writing, and the view shows it in that state. `sample` has its first
  * bytes, up to REPLICA_SAVE_SAMPLE_MAX, or is NULL if they cannot be read. */
 void replica_save_restore(struct replica_save *save, struct replica_path path,
@@ -88,8 +87,8 @@ void replica_save_tick(struct replica_save *save, uint64_t now_ms);
 
 /* The mark that the view should have. If it differs from `recorded`, the caller sets both. */
 enum replica_view_mark replica_save_mark(const struct replica_save *save);
-/* Whether the caller must pass the ticket to replica_view_removals_await now. It then clears `removals`, and sets
- * `is_awaited`. A new file that is still empty may be a lock file or a buffered log, and delays nothing. */
+/* Whether the caller must call replica_view_removals_await now, whose result is `is_awaited`. A new file that is
+ * still empty may be a lock file or a buffered log, and delays nothing. */
 bool replica_save_delays_removals(const struct replica_save *save);
 /* A commit with that cause begins. Adds the file to its writers, if it is held. Errors: LIMIT, NOMEM. */
 int replica_save_add_writer(struct replica_save *save, struct replica_path path,

@@ -18,10 +18,13 @@
 
 #include "replica/view.h"
 
-/* For a save that begins now. It names the trailing removals, and is 0 if there are none. */
-uint32_t replica_view_removals_ticket(const struct replica_view *view);
+/* A save begins. Returns whether it follows trailing removals. */
+bool replica_view_removals_begin_save(struct replica_view *view, struct replica_path path,
+                                      struct replica_kv_batch *log);
+/* Whether that is still so. */
+bool replica_view_removals_are_before(const struct replica_view *view, struct replica_path path);
 /* That save replaces a file, or has got its first data. Returns whether removals wait for it. */
-bool replica_view_removals_await(struct replica_view *view, uint32_t ticket, struct replica_path path,
+bool replica_view_removals_await(struct replica_view *view, struct replica_path path,
                                  struct replica_kv_batch *log);
 /* A program has finished a change. */
 void replica_view_removals_release(struct replica_view *view, struct replica_kv_batch *log);

@@ -79,7 +79,7 @@ static bool is_new_text(const struct replica_save *save)
 /* The file is still as it was before any removal that is trailing now, as a buffered log or a lock file is. */
 static bool is_only_created(const struct replica_save *save)
 {
-    return save->end == 0 && save->removals == 0 && !save->is_awaited;
+    return save->end == 0 && !save->follows_removals && !save->is_awaited;
 }
 
 /* Events */
@@ -95,8 +95,7 @@ void replica_save_open(struct replica_save *save, enum replica_view_file_state s
         *save = (struct replica_save){.recorded = save->recorded, .is_log = appends};
 }
 
-void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint32_t removals,
-                        uint64_t now_ms)
+void replica_save_begin(struct replica_save *save, struct replica_path path, bool replaces, uint64_t now_ms)
 {
     /* A log stays a log when logrotate empties it. */
     const bool is_log = save->is_log || (has_name_of_log(path) && !REPLICA_MUTANT(SAVE_HOLD_NAMED_LOG));
@@ -114,7 +113,6 @@ void replica_save_begin(struct replica_save *save, struct replica_path path, boo
     save->state = REPLICA_SAVE_HELD;
     save->began_ms = now_ms;
     save->replaces = replaces;
-    save->removals = removals;
 }
 
 void replica_save_restore(struct replica_save *save, struct replica_path path,
@@ -136,17 +134,17 @@ void replica_save_restore(struct replica_save *save, struct replica_path path,
         if (size == 0 || sample == NULL ||
             !is_text(&(struct replica_save_write){.data = sample, .n = size}, &has_line))
             return;
-        replica_save_begin(save, path, false /* replaces */, 0 /* removals */, now_ms);
+        replica_save_begin(save, path, false /* replaces */, now_ms);
         break;
     case REPLICA_VIEW_FILE_UNFINISHED_NEW:
         /* Text would have lost its mark. */
         save->recorded = REPLICA_VIEW_MARK_UNFINISHED;
-        replica_save_begin(save, path, false /* replaces */, 0 /* removals */, now_ms);
+        replica_save_begin(save, path, false /* replaces */, now_ms);
         save->is_binary = size > 0;
         break;
     case REPLICA_VIEW_FILE_UNFINISHED:
         save->recorded = REPLICA_VIEW_MARK_UNFINISHED;
-        replica_save_begin(save, path, true /* replaces */, 0 /* removals */, now_ms);
+        replica_save_begin(save, path, true /* replaces */, now_ms);
         break;
     }
 
@@ -274,7 +272,7 @@ enum replica_view_mark replica_save_mark(const struct replica_save *save)
 bool replica_save_delays_removals(const struct replica_save *save)
 {
     const bool has_data = save->replaces || save->end > 0 || REPLICA_MUTANT(REMOVALS_AWAIT_EMPTY_FILE);
-    return save->removals != 0 && save->state != REPLICA_SAVE_IN_PLACE && has_data;
+    return save->follows_removals && save->state != REPLICA_SAVE_IN_PLACE && has_data;
 }
 
 int replica_save_add_writer(struct replica_save *save, struct replica_path path,

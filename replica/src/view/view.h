@@ -91,9 +91,9 @@ struct view_tentative {
 /* replica/view_removals.h */
 struct view_removals {
     uint64_t round;                    /* in the tombstones of the trailing removals */
-    uint32_t ticket;                   /* It changes whenever the saves so far cease to be later ones. */
     uint64_t since_ms;                 /* when a commit first withheld the removals; 0: none has */
-    struct replica_path_set saves;     /* for which they wait */
+    struct replica_path_set later;     /* the saves that began after them */
+    struct replica_path_set saves;     /* those of these for which they wait */
     struct replica_path_set directory; /* the deepest one that was made since, if any; whole */
     bool are_trailing, is_saved;
 };

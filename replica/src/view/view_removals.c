@@ -15,7 +15,7 @@
 #define FIRST_ROUND 2
 
 /* The record is written again for each save. The first of many ranks' files protect the removals as well. */
-#define SAVES_MAX 16
+#define SAVES_MAX 32
 
 /* The record */
 
@@ -26,8 +26,8 @@ struct removals_key {
 struct stored_round {
     uint64_t round;
     bool are_trailing;
-    const uint8_t *saves; /* as replica_path_set_pack writes them */
-    size_t saves_n;
+    const uint8_t *later, *saves; /* as replica_path_set_pack writes them */
+    size_t later_n, saves_n;
 };
 
 static struct removals_key removals_key_of(const struct replica_view *view)
@@ -43,6 +43,7 @@ static void code_round(struct replica_codec *c, struct stored_round *stored)
     replica_codec_begin(c);
     replica_codec_uint(c, &stored->round, UINT64_MAX >> 1);
     replica_codec_bool(c, &stored->are_trailing);
+    replica_codec_bin(c, &stored->later, &stored->later_n, (size_t)SAVES_MAX * 2 * REPLICA_PATH_MAX);
     replica_codec_bin(c, &stored->saves, &stored->saves_n, (size_t)SAVES_MAX * 2 * REPLICA_PATH_MAX);
     replica_codec_end(c);
 }
@@ -50,19 +51,23 @@ static void code_round(struct replica_codec *c, struct stored_round *stored)
 static void save_round(struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct removals_key key = removals_key_of(view);
-    struct replica_buffer saves = {0};
+    struct replica_buffer later = {0}, saves = {0};
 
+    replica_path_set_pack(&later, &view->removals.later);
     replica_path_set_pack(&saves, &view->removals.saves);
     struct stored_round stored = {.round = view->removals.round,
                                   .are_trailing = view->removals.are_trailing,
+                                  .later = later.data,
+                                  .later_n = later.size,
                                   .saves = saves.data,
                                   .saves_n = saves.size};
-    if (saves.failed)
+    if (later.failed || saves.failed)
         log->failed = true;
     else
         REPLICA_RECORD_PUT(log, &key, sizeof key, code_round, &stored);
 
     view->removals.is_saved = true;
+    replica_buffer_close(&later);
     replica_buffer_close(&saves);
 }
 
@@ -72,10 +77,14 @@ static int read_round(struct view_removals *removals, const struct replica_buffe
 
     int rv = REPLICA_RECORD_DECODE(value->data, value->size, code_round, &stored);
     if (rv == 0)
+        rv = replica_path_set_read(stored.later, stored.later_n, &removals->later);
+    if (rv == 0)
         rv = replica_path_set_read(stored.saves, stored.saves_n, &removals->saves);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
-    if (stored.round < FIRST_ROUND || removals->saves.n > SAVES_MAX)
+    if (removals->later.n > 0 && !stored.are_trailing)
+        return REPLICA_E_CORRUPT;
+    if (stored.round < FIRST_ROUND || removals->later.n > SAVES_MAX || removals->saves.n > SAVES_MAX)
         return REPLICA_E_CORRUPT;
 
     removals->round = stored.round;
@@ -86,7 +95,7 @@ static int read_round(struct view_removals *removals, const struct replica_buffe
 
 void view_removals_init(struct replica_view *view)
 {
-    view->removals = (struct view_removals){.round = FIRST_ROUND, .ticket = 1};
+    view->removals = (struct view_removals){.round = FIRST_ROUND};
 }
 
 int view_removals_load(struct replica_view *view)
@@ -118,6 +127,7 @@ void view_removals_forget(const struct replica_view *view, struct replica_kv_bat
 
 void view_removals_close(struct replica_view *view)
 {
+    replica_path_set_close(&view->removals.later);
     replica_path_set_close(&view->removals.saves);
     replica_path_set_close(&view->removals.directory);
 }
@@ -131,7 +141,7 @@ void replica_view_removals_release(struct replica_view *view, struct replica_kv_
         return;
 
     view_removals_close(view);
-    *removals = (struct view_removals){.round = removals->round + 1, .ticket = removals->ticket + 1};
+    *removals = (struct view_removals){.round = removals->round + 1};
     save_round(view, log);
 }
 
@@ -139,11 +149,11 @@ void replica_view_removals_release(struct replica_view *view, struct replica_kv_
 static void forget_saves(struct replica_view *view, struct replica_kv_batch *log)
 {
     struct view_removals *removals = &view->removals;
-    const bool is_record_outdated = removals->saves.n > 0 || !removals->are_trailing;
+    const bool is_record_outdated = removals->later.n > 0 || removals->saves.n > 0 || !removals->are_trailing;
 
     removals->are_trailing = true;
     if (!REPLICA_MUTANT(REMOVALS_AWAIT_EARLIER_SAVE)) {
-        removals->ticket++;
+        replica_path_set_close(&removals->later);
         replica_path_set_close(&removals->saves);
     }
     if (is_record_outdated)
@@ -221,29 +231,40 @@ void view_removals_note(struct replica_view *view, enum view_removals_event even
     }
 }
 
-uint32_t replica_view_removals_ticket(const struct replica_view *view)
-{
-    return view->removals.are_trailing ? view->removals.ticket : 0;
-}
-
-bool replica_view_removals_await(struct replica_view *view, uint32_t ticket, struct replica_path path,
-                                 struct replica_kv_batch *log)
+/* Without memory, or beyond the limit, the removals are published as on a local disk. */
+bool replica_view_removals_begin_save(struct replica_view *view, struct replica_path path,
+                                      struct replica_kv_batch *log)
 {
     struct view_removals *removals = &view->removals;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
 
-    if (ticket == 0 || ticket != replica_view_removals_ticket(view) || removals->saves.n == SAVES_MAX)
+    if (!removals->are_trailing || removals->later.n == SAVES_MAX)
         return false;
     if (replica_path_join(view->info.options.sub, path, text, &full) != 0)
         return false;
     if (removals->directory.n > 0 && !replica_path_set_covers(&removals->directory, 1, full))
         return false;
-
-    /* Without memory the removals are published, as on a local disk. */
-    if (replica_path_set_add(&removals->saves, path) != 0)
+    if (replica_path_set_add(&removals->later, path) != 0)
         return false;
 
+    save_round(view, log);
+    return true;
+}
+
+bool replica_view_removals_are_before(const struct replica_view *view, struct replica_path path)
+{
+    return replica_path_set_covers(&view->removals.later, view->removals.later.n, path);
+}
+
+bool replica_view_removals_await(struct replica_view *view, struct replica_path path,
+                                 struct replica_kv_batch *log)
+{
+    if (!replica_view_removals_are_before(view, path) ||
+        replica_path_set_add(&view->removals.saves, path) != 0)
+        return false;
+
+    assert(view->removals.are_trailing);
     save_round(view, log);
     return true;
 }

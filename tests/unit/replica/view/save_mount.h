@@ -44,9 +44,8 @@ static void mount_mark(size_t i)
 
     replica_save_check_invariants(save);
     if (replica_save_delays_removals(save)) {
-        save->is_awaited =
-            replica_view_removals_await(mount.view, save->removals, support_path(NAMES[i]), log);
-        save->removals = 0;
+        save->is_awaited = replica_view_removals_await(mount.view, support_path(NAMES[i]), log);
+        save->follows_removals = false;
     }
     if (save->has_finished)
         replica_view_removals_release(mount.view, log);
@@ -105,8 +104,9 @@ static void mount_begin(size_t i, bool had_data, unsigned version)
     mount.files[i].size = 0;
 
     const bool replaces = is_created ? mount_state(i) == REPLICA_VIEW_FILE_CHANGED : had_data;
-    replica_save_begin(&mount.files[i].save, support_path(NAMES[i]), replaces,
-                       replica_view_removals_ticket(mount.view), mount.now_ms);
+    replica_save_begin(&mount.files[i].save, support_path(NAMES[i]), replaces, mount.now_ms);
+    mount.files[i].save.follows_removals =
+        replica_view_removals_begin_save(mount.view, support_path(NAMES[i]), &mount.fixture->log);
     mount_mark(i);
 }
 
@@ -214,6 +214,8 @@ static void mount_restart(bool resumes)
         if (file->is_open)
             replica_save_restore(&file->save, support_path(NAMES[i]), mount_state(i), file->data, file->size,
                                  mount.now_ms);
+        file->save.follows_removals =
+            file->is_open && replica_view_removals_are_before(mount.view, support_path(NAMES[i]));
     }
     if (!resumes)
         replica_view_leftover_mark(mount.view, false /* has_last_commit */);

@@ -10,7 +10,7 @@ static const char BINARY[4096] = "PK\3\4";
 static struct replica_save begin(const char *path, bool replaces)
 {
     struct replica_save save = {0};
-    replica_save_begin(&save, support_path(path), replaces, 0 /* removals */, START_MS);
+    replica_save_begin(&save, support_path(path), replaces, START_MS);
     return save;
 }
 
@@ -96,7 +96,7 @@ static void a_log_stays_one_when_it_is_emptied(void **state)
     (void)state;
 
     replica_save_open(&save, REPLICA_VIEW_FILE_CLEAN, true /* appends */);
-    replica_save_begin(&save, support_path("out"), true /* replaces */, 0 /* removals */, START_MS);
+    replica_save_begin(&save, support_path("out"), true /* replaces */, START_MS);
     assert_false(is_held(&save, 0));
 }
 

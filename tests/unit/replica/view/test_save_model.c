@@ -409,9 +409,9 @@ static void resume_mount(void)
         file->is_resumed = false;
         file->began_ms = file->written_ms = mount.now_ms;
 
-        /* It knows only of the saves that have delayed the removals so far, and of no log. */
-        file->is_later = is_awaited(file);
-        file->is_log = file->follows_removal = false;
+        /* It does not know which files are logs. */
+        file->is_log = false;
+        file->follows_removal = file->is_later;
     }
 
     waits_began_ms = 0;

@@ -73,10 +73,9 @@ static void keep_finished(const char *path)
 
 static void begin_rewrite(const char *path)
 {
-    const uint32_t ticket = replica_view_removals_ticket(test.view);
-
     write_draft(path);
-    (void)replica_view_removals_await(test.view, ticket, support_path(path), &test.fixture->log);
+    (void)replica_view_removals_begin_save(test.view, support_path(path), &test.fixture->log);
+    (void)replica_view_removals_await(test.view, support_path(path), &test.fixture->log);
     set_mark(path, REPLICA_VIEW_MARK_UNFINISHED);
 }
 

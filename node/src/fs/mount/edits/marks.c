@@ -80,14 +80,14 @@ static void await_save(struct node_mount *mount, struct mount_inode *inode, stru
     struct replica_path path;
 
     pthread_mutex_lock(&mount->inodes.lock);
-    const uint32_t ticket = replica_save_delays_removals(save) ? save->removals : 0;
-    if (ticket != 0)
-        save->removals = 0;
+    const bool is_due = replica_save_delays_removals(save);
+    if (is_due)
+        save->follows_removals = false;
     pthread_mutex_unlock(&mount->inodes.lock);
 
-    if (ticket == 0 || inode->standing != MOUNT_LINKED ||
+    if (!is_due || inode->standing != MOUNT_LINKED ||
         mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0 ||
-        !replica_view_removals_await(view, ticket, path, log))
+        !replica_view_removals_await(view, path, log))
         return;
 
     pthread_mutex_lock(&mount->inodes.lock);

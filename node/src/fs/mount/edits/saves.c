@@ -15,6 +15,7 @@
 #include <stdlib.h>
 
 #define ANY_HANDLE UINT64_MAX /* Several have written, or a mapping has. */
+#define FORK_MS    2          /* A file that was open for less than this has hardly seen a fork(2). */
 
 static struct mount_inode_save read_save(struct node_mount *mount, const struct mount_inode *inode)
 {
@@ -41,15 +42,20 @@ static void set_writer(struct node_mount *mount, struct mount_inode_save *save, 
     save->is_unlocked = false;
 }
 
-/* The call only adds to the batch, so the lock may be held. */
-static bool await_at_once(struct replica_save *save, struct replica_view *view, struct replica_path path,
-                          struct replica_kv_batch *log)
+/* A save has begun. A replacement delays the trailing removals from its start, since the old data is gone. Returns
+ * whether it does. The view only adds to the batch here, so the lock may be held. */
+static bool follow_removals(struct replica_save *save, struct replica_view *view, struct replica_path path,
+                            struct replica_kv_batch *log)
 {
+    if (save->state != REPLICA_SAVE_HELD)
+        return false;
+
+    save->follows_removals = replica_view_removals_begin_save(view, path, log);
     if (!replica_save_delays_removals(save))
         return false;
 
-    save->is_awaited = replica_view_removals_await(view, save->removals, path, log);
-    save->removals = 0;
+    save->is_awaited = replica_view_removals_await(view, path, log);
+    save->follows_removals = false;
     return save->is_awaited;
 }
 
@@ -96,8 +102,7 @@ int mount_saves_mark(const struct mount_change *change, struct replica_view *vie
         return rv;
 
     pthread_mutex_lock(&mount->inodes.lock);
-    replica_save_begin(&save->rules, path, change->had_data, replica_view_removals_ticket(view),
-                       node_now_ms());
+    replica_save_begin(&save->rules, path, change->had_data, node_now_ms());
     uint64_t open = change->info.fh;
     if (open == 0)
         open = mount_handles_note_truncation(mount, change->inode, change->thread, save->open);
@@ -111,8 +116,7 @@ int mount_saves_mark(const struct mount_change *change, struct replica_view *vie
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
     save->rules.recorded = (uint8_t)mark;
 
-    /* A replacement delays removals from its start, since the old data is gone. */
-    if (await_at_once(&save->rules, view, path, log))
+    if (follow_removals(&save->rules, view, path, log))
         mount->saves.has_waiting_removals = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 
@@ -140,9 +144,8 @@ int mount_saves_mark_created(struct replica_view *view, struct replica_path path
     int rv = replica_view_unfinished_state(view, path, &state);
     if (rv != 0)
         return rv;
-    replica_save_begin(&save, path, state == REPLICA_VIEW_FILE_CHANGED, replica_view_removals_ticket(view),
-                       node_now_ms());
-    (void)await_at_once(&save, view, path, log);
+    replica_save_begin(&save, path, state == REPLICA_VIEW_FILE_CHANGED, node_now_ms());
+    (void)follow_removals(&save, view, path, log);
 
     /* The commit of a tentative creation would take the mark along, and that would end the hold. */
     if (save.state == REPLICA_SAVE_HELD && !replica_view_shared_is_tentative(view)) {
@@ -200,6 +203,7 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     if (inode->file == NULL || mount_marks_find_state(mount, inode, text, &path, &state) != 0)
         return;
     node_files_look(inode->file, &times);
+    const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
 
     /* Only a draft can be held, and its data is on this disk. */
     const bool has_sample = state != REPLICA_VIEW_FILE_CLEAN &&
@@ -209,7 +213,7 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     replica_save_restore(&inode->save.rules, path, state, has_sample ? sample : NULL, times.size,
                          node_now_ms());
     set_writer(mount, &inode->save, 0 /* thread */, 0 /* open */);
-    mount->saves.has_waiting_removals = true; /* They may be. */
+    inode->save.rules.follows_removals = replica_view_removals_are_before(view, path);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -449,6 +453,16 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, struc
     return is_writer;
 }
 
+/* The search for a copy reads all of the process's descriptors, which would double the cost of a small new file. Its
+ * RELEASE comes at once, unless a child has inherited it, and mount_saves_tick searches for the few that have not.
+ * Until then commits leave the file out, so any other file must be decided before its close returns. */
+static bool may_defer_search(struct node_mount *mount, const struct mount_inode *inode,
+                             const struct replica_save *save)
+{
+    return !save->replaces && !save->is_awaited && node_now_ms() - save->began_ms < FORK_MS &&
+           count_writers(mount, inode) == 1;
+}
+
 /* In doubt the hold continues, because the RELEASE of the last copy ends it in any case. */
 static void note_close(struct node_mount *mount, const struct mount_handle *handle, pid_t thread)
 {
@@ -467,10 +481,7 @@ static void note_close(struct node_mount *mount, const struct mount_handle *hand
         (is_unwritten && (save.open != 0 || count_writers(mount, inode) == 1)))
         return;
 
-    /* The search for a copy reads all of the process's descriptors. A small new file nearly always gets its
-     * RELEASE at once, so mount_saves_tick searches only for the few that do not. A wrong guess would
-     * release the removals that wait for the file, however. */
-    if (!save.rules.replaces && !save.rules.is_awaited) {
+    if (may_defer_search(mount, inode, &save.rules)) {
         pthread_mutex_lock(&mount->inodes.lock);
         replica_save_close(&inode->save.rules);
         pthread_mutex_unlock(&mount->inodes.lock);

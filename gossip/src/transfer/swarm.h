@@ -995,6 +995,8 @@ bool swarm_ledger_gives_ids(struct gossip_swarm *swarm, const struct replica_con
 /* Counts the chunks of a receiver's bitmap as given, so that turns name the others. */
 void swarm_ledger_note_inherited(struct gossip_swarm *swarm, const struct replica_content_id *content,
                                  bool far, const uint8_t *bitmap, size_t n);
+/* The pause of an importer that asks about the content now (swarm_crowd.h). */
+uint32_t swarm_ledger_give_turn(struct gossip_swarm *swarm, const struct replica_content_id *content);
 void swarm_ledger_expire(struct gossip_swarm *swarm);
 void swarm_ledger_close_all(struct gossip_swarm *swarm);
 

@@ -88,7 +88,7 @@ struct bucket_lease_request {
 
 enum bucket_lease_verdict {
     BUCKET_LEASE_GRANTED,
-    BUCKET_LEASE_COLD,    /* There is too little interest in the block. */
+    BUCKET_LEASE_COLD,    /* There is too little interest in the block, or the lessee is not named. */
     BUCKET_LEASE_REFERRED /* Verdict BUCKET_LEASE_REFERRED + i refers to stores[i]. */
 };
 
@@ -97,6 +97,7 @@ struct bucket_lease_answer {
     size_t n;
     struct replica_id stores[BUCKET_LEASE_STORES_MAX];
     size_t stores_n;
+    uint32_t pause_ms; /* A crowd is asking, so the asker should rely on its peers for so long. */
 };
 
 /* No function invokes a callback before it returns. */

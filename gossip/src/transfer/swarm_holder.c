@@ -7,6 +7,7 @@
 #include "gossip/rpc.h"
 #include "replica/error.h"
 #include "transfer/swarm_buffer.h"
+#include "transfer/swarm_crowd.h"
 #include "transfer/swarm_slow.h"
 
 #include <assert.h>
@@ -381,6 +382,21 @@ static void add_directory(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     fetch->searched = true;
 }
 
+/* The neighbours of a node in a crowd will want the same content. Those that lack it now connect back later. If
+ * the import fails, the next search asks the voters. */
+static void add_first_stores(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
+{
+    const struct replica_id *neighbours = NULL;
+    const size_t n = swarm_crowd_neighbours(swarm, fetch, &neighbours);
+
+    if (n == 0) {
+        add_directory(swarm, fetch);
+        return;
+    }
+    add_stores(swarm, fetch, neighbours, n);
+    fetch->searched = true;
+}
+
 /* Once in each search. False: there is nobody more to ask. */
 static bool add_former(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
@@ -510,7 +526,7 @@ void swarm_holder_begin_asking(struct gossip_swarm *swarm, struct swarm_fetch *f
     }
     if (!fetch->searched) {
         (void)swarm_import_begin(swarm, fetch);
-        add_directory(swarm, fetch);
+        add_first_stores(swarm, fetch);
     }
     swarm_holder_ready_all(swarm, fetch);
     swarm_holder_look_later(swarm, fetch); /* looks soon whether anybody could be asked at all */

@@ -500,6 +500,8 @@ void swarm_import_on_piece(struct gossip_swarm *swarm, struct swarm_fetch *fetch
         swarm->imports->pace.arrival_ms = swarm->now_ms;
     if (is_imported && fetch != NULL && fetch->import != NULL)
         fetch->import->futile = 0;
+    if (!is_imported)
+        swarm_crowd_remember(swarm, fetch);
 }
 
 static void abandon(struct gossip_swarm *swarm, struct swarm_job *job)

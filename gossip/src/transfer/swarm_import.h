@@ -10,6 +10,7 @@
  *   swarm_import_large.c  contents of several chunks
  *   swarm_import_small.c  contents of one chunk, and the blocks of objects in which they are packed
  *   swarm_import_pace.c   how many downloads are in flight, and whether peers are too slow to wait for
+ *   swarm_crowd.c         turns for the questions of a large fleet
  *
  * This header has what the rest of the swarm calls. Without a bucket, each function costs one comparison or lookup. */
 #ifndef GOSSIP_SRC_SWARM_IMPORT_H

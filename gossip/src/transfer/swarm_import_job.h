@@ -4,6 +4,7 @@
 
 #include "runtime/request_window.h"
 #include "transfer/swarm_bucket.h"
+#include "transfer/swarm_crowd.h"
 #include "transfer/swarm_import.h"
 
 /* One request gets up to so many aligned chunks, or one block of an object. At 20 MB/s and 30 ms for each connection, the
@@ -123,6 +124,7 @@ struct swarm_imports {
     struct swarm_import_pace pace;
     uint64_t held_until_ms; /* swarm_hold.h */
     bool may_choose;        /* A job may be CHOOSING. */
+    struct swarm_crowd crowd;
     struct replica_id silent_tracker;
     uint64_t silent_until_ms;
     struct replica_id

@@ -445,6 +445,7 @@ static int on_leased(struct gossip_bucket *bucket, void *context, const struct b
     if (fetch != NULL)
         swarm_import_large_detach(job);
     if (fetch != NULL && may_start(fetch)) {
+        swarm_crowd_pause(swarm, fetch, verdicts.pause_ms);
         follow_referrals(swarm, fetch, job->request->units, &verdicts);
         start_granted(swarm, fetch, job->request, &verdicts);
     }
@@ -625,7 +626,7 @@ static uint32_t window_for(struct plan *plan)
     return window + (swarm_import_pace_free(plan->swarm, window + 1) > 0 ? 1 : URGENT_EXTRA);
 }
 
-/* False: the fetch has candidates, and waits for a download to end. */
+/* False: the fetch waits for its turn in a crowd, or has candidates and waits for a download to end. */
 static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 {
     struct swarm_import *import = fetch->import;
@@ -634,6 +635,8 @@ static bool plan_fetch(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     struct plan plan = {.swarm = swarm, .fetch = fetch, .quota = UINT32_MAX};
     if (import->awaited != NULL || !may_start(fetch) || awaits_maps(swarm, fetch))
         return true;
+    if (swarm_crowd_waits(swarm, fetch))
+        return false;
     if (import->referred_ms > 0 && swarm->now_ms >= import->referred_ms + REFERRED_MS) {
         memset(import->referred, 0,
                swarm_bit_words(replica_extent_slots(fetch->content.length)) * sizeof(uint64_t));

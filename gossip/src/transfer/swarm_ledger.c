@@ -5,6 +5,7 @@
 #include "transfer/swarm.h"
 
 #include "replica/mutant.h"
+#include "transfer/swarm_crowd.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -44,6 +45,7 @@ struct swarm_ledger {
     struct replica_id ids_to[IDS_AT_ONCE]; /* who was given ids since ids_ms */
     size_t ids_n;
     uint64_t ids_ms;
+    uint64_t turn_ms;       /* of the next importer that asks */
     struct round rounds[2]; /* this zone's, the others' */
 };
 
@@ -164,6 +166,12 @@ uint64_t swarm_ledger_count(const struct gossip_swarm *swarm, const struct repli
 {
     const struct swarm_ledger *ledger = find_ledger(swarm, content);
     return ledger == NULL ? 0 : ledger->asked;
+}
+
+uint32_t swarm_ledger_give_turn(struct gossip_swarm *swarm, const struct replica_content_id *content)
+{
+    struct swarm_ledger *ledger = find_ledger(swarm, content);
+    return ledger == NULL ? 0 : swarm_crowd_give_turn(&ledger->turn_ms, swarm->now_ms);
 }
 
 bool swarm_ledger_gives_ids(struct gossip_swarm *swarm, const struct replica_content_id *content,

@@ -123,6 +123,8 @@ void swarm_serve_connect(struct gossip_swarm *swarm, const struct gossip_princip
         /* Importers meet at the voters, which may have no bytes. */
         if (may_supply && (state != SWARM_LACKS || imports))
             swarm_ledger_remember(swarm, content, &from->store, (features & SWARM_FEATURE_FETCHES) != 0);
+        if (state != SWARM_WHOLE && imports)
+            map.pause_ms = swarm_ledger_give_turn(swarm, content);
         if (state == SWARM_WHOLE && features & SWARM_FEATURE_INHERITED)
             swarm_ledger_note_inherited(swarm, content, swarm_zone_is_far(swarm, &from->store), bitmap,
                                         bitmap_n);

@@ -82,10 +82,12 @@ void swarm_wire_map(struct replica_codec *c, struct swarm_holdings *map)
         map->is_older = !replica_codec_has_more(c, true);
     if (!map->is_older)
         code_bases(c, &map->bases);
-    if (replica_codec_has_more(c, map->sketch.n > 0)) {
+    if (replica_codec_has_more(c, map->sketch.n > 0 || map->pause_ms > 0)) {
         replica_codec_uint(c, &map->bases.matched, map->bases.n);
         replica_sketch_code(c, &map->sketch);
     }
+    if (replica_codec_has_more(c, map->pause_ms > 0))
+        replica_codec_uint(c, &map->pause_ms, UINT32_MAX);
     replica_codec_end(c);
 }
 

@@ -57,6 +57,7 @@ struct swarm_holdings {
     uint32_t ids;
     struct replica_bases bases;   /* MAP */
     struct replica_sketch sketch; /* MAP */
+    uint32_t pause_ms;            /* MAP: until the importer's turn in a crowd (swarm_crowd.h) */
     bool is_older;                /* MAP: it ends before the bases. */
 };
 void swarm_wire_connect(struct replica_codec *c, struct swarm_holdings *connect);

@@ -4,6 +4,7 @@
 #include "bucket/read/bucket_read.h"
 #include "gossip/rpc.h"
 #include "replica/merkle.h"
+#include "transfer/swarm_crowd.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -14,6 +15,12 @@
 /* A block is granted once so many of its files were wanted within that time. */
 #define INTEREST_FILES 3
 #define INTEREST_MS    10000
+/* So many nodes of a zone, the *regulars*, ask about large contents without turns (transfer/swarm_crowd.h). */
+#define REGULARS 32
+/* A regular that gets no lease for so long yields its place to the next node that asks. */
+#define REGULAR_MS 1000
+/* By this age of a lease, its chunks have usually spread through a crowd. */
+#define SPREAD_MS 1000
 
 struct bucket_lease {
     uint64_t key;             /* 0: the entry is free */
@@ -84,6 +91,8 @@ static void code_answer(struct replica_codec *c, struct bucket_lease_answer *ans
         answer->verdicts[i] = verdicts[i];
         replica_codec_require(c, verdicts[i] < BUCKET_LEASE_REFERRED + answer->stores_n);
     }
+    if (replica_codec_has_more(c, answer->pause_ms > 0))
+        replica_codec_uint(c, &answer->pause_ms, UINT32_MAX);
     replica_codec_end(c);
 }
 
@@ -176,16 +185,22 @@ struct bucket_lease *bucket_lease_new_table(void)
     return calloc((size_t)SETS * WAYS, sizeof(struct bucket_lease));
 }
 
-void bucket_lease_decide(const struct bucket_tracker *tracker, const struct bucket_lease_request *request,
-                         const struct replica_id *asker, struct bucket_lease_answer *answer)
+/* Returns how many units it has granted. Lessees are not named for leases that are younger than unnamed_ms. */
+static uint32_t add_verdicts(const struct bucket_tracker *tracker, const struct bucket_lease_request *request,
+                             const struct replica_id *asker, uint64_t unnamed_ms,
+                             struct bucket_lease_answer *answer)
 {
     const uint64_t base = gossip_mix(hash_subject(request) ^ tracker->zone), now_ms = tracker->now_ms;
-    for (uint32_t granted = 0; answer->n < request->units_n && granted < request->most;) {
+    uint32_t granted = 0;
+
+    while (answer->n < request->units_n && granted < request->most) {
         struct bucket_lease *lease =
             take_lease(tracker->leases, gossip_mix(base + request->units[answer->n]), now_ms);
         if (stands(tracker, lease, request, asker)) {
-            if (!refer(answer, &lease->lessee))
-                return;
+            if (now_ms < lease->since_ms + unnamed_ms)
+                answer->verdicts[answer->n++] = BUCKET_LEASE_COLD;
+            else if (!refer(answer, &lease->lessee))
+                break;
         } else if (add_interest(lease, request->interest, now_ms)) {
             *lease = (struct bucket_lease){.key = lease->key, .lessee = *asker, .since_ms = now_ms};
             answer->verdicts[answer->n++] = BUCKET_LEASE_GRANTED;
@@ -194,6 +209,60 @@ void bucket_lease_decide(const struct bucket_tracker *tracker, const struct buck
             answer->verdicts[answer->n++] = BUCKET_LEASE_COLD;
         }
     }
+    return granted;
+}
+
+/* A zone's crowd is kept in the table too: entry 0 has the time of its next turn, and the others are the places of
+ * its regulars. The pointer is valid until the next entry is taken. */
+static struct bucket_lease *take_crowd_entry(const struct bucket_tracker *tracker, uint64_t number)
+{
+    return take_lease(tracker->leases, gossip_mix(gossip_mix(tracker->zone) + number), tracker->now_ms);
+}
+
+/* Returns the number of the asker's place among the regulars, which it gets if one is free; 0: it has none. */
+static uint64_t find_place(const struct bucket_tracker *tracker, const struct replica_id *asker)
+{
+    uint64_t vacant = 0;
+
+    for (uint64_t number = 1; number <= REGULARS; number++) {
+        const struct bucket_lease *place = take_crowd_entry(tracker, number);
+        if (replica_id_equal(&place->lessee, asker))
+            return number;
+        if (replica_id_is_zero(&place->lessee) || tracker->now_ms >= place->since_ms + REGULAR_MS)
+            vacant = number;
+    }
+
+    if (vacant != 0) {
+        struct bucket_lease *place = take_crowd_entry(tracker, vacant);
+        place->lessee = *asker;
+        place->since_ms = tracker->now_ms;
+    }
+    return vacant;
+}
+
+void bucket_lease_decide(const struct bucket_tracker *tracker, const struct bucket_lease_request *request,
+                         const struct replica_id *asker, struct bucket_lease_answer *answer)
+{
+    assert(answer->n == 0);
+
+    /* A small content has no swarm. Only a referral leads to it. */
+    if (!replica_id_is_zero(&request->object) || request->content.length <= REPLICA_CHUNK_SIZE) {
+        (void)add_verdicts(tracker, request, asker, 0, answer);
+        return;
+    }
+
+    const uint64_t place = find_place(tracker, asker);
+    if (place != 0) {
+        if (add_verdicts(tracker, request, asker, 0, answer) > 0)
+            take_crowd_entry(tracker, place)->since_ms = tracker->now_ms;
+        return;
+    }
+
+    /* A whole crowd must not connect to the lessee of a chunk that its neighbours will soon have. A node that gets
+     * leases may be the only one that reads this part, so only the others wait for a turn. */
+    const uint64_t unnamed_ms = request->known_n >= SWARM_OPENED ? SPREAD_MS : 0;
+    if (add_verdicts(tracker, request, asker, unnamed_ms, answer) == 0)
+        answer->pause_ms = swarm_crowd_give_turn(&take_crowd_entry(tracker, 0)->since_ms, tracker->now_ms);
 }
 
 /* The reader of a small file does not ask the voters for it, and they often have it. */

@@ -29,7 +29,7 @@ struct bucket_lease *bucket_lease_new_table(void);
 void bucket_lease_decide(const struct bucket_tracker *tracker, const struct bucket_lease_request *request,
                          const struct replica_id *asker, struct bucket_lease_answer *answer);
 
-/* [content, object, [unit, …], most, interest, [[store, age], …], age] → [verdicts, [store, …]]. For an origin, volume is NULL. */
+/* [content, object, [unit, …], most, interest, [[store, age], …], age] → [verdicts, [store, …], pause]. For an origin, volume is NULL. */
 bucket_method_fn bucket_lease_serve;
 
 #endif

@@ -585,6 +585,10 @@ static void swarm_bases_are_unchanged(void **state)
                  "99c42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e"
                  "b302c40102900401" ONE_BASE "01920506");
     assert_true(ask.common.bases.matched == 1 && map.bases.matched == 1 && map.sketch.n == 2);
+    EXPECT_WHOLE(swarm_wire_map, &map,
+                 "9ac42860e89348df2ce356e8f5a3a57d10dc342c99cedb266873475d8e5b411bd31ccc0000000000320e"
+                 "b302c40102900401" ONE_BASE "0090cd03e8");
+    assert_int_equal(map.pause_ms, 1000);
 }
 
 static void swarm_refuse_is_unchanged(void **state)

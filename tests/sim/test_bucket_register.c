@@ -18,6 +18,7 @@ struct asker {
     enum bucket_method method;
     struct replica_buffer payload, answer;
     int code;
+    size_t successes;
     /* The object in hand, which has one content. */
     struct bucket_ticket ticket;
     struct replica_extent extent;
@@ -30,6 +31,7 @@ static int keep_answer(struct gossip_bucket *bucket, void *context, const struct
     struct asker *asker = context;
     (void)bucket;
     asker->code = answer->code;
+    asker->successes += answer->code == 0;
     replica_buffer_clear(&asker->answer);
     return answer->size == 0 ? 0 : replica_buffer_append(&asker->answer, answer->data, answer->size);
 }
@@ -53,15 +55,20 @@ static bool is_answered(void *context)
     return ((struct asker *)context)->code != WORLD_PENDING;
 }
 
-/* Sends the payload, and clears it. */
-static int ask(struct asker *asker, size_t node, enum bucket_method method)
+static void begin_asking(struct asker *asker, size_t node, enum bucket_method method)
 {
     struct world *world = asker->test.three.world;
     asker->node = node;
     asker->method = method;
     asker->code = WORLD_PENDING;
     assert_int_equal(world_edit(world, node, &asker->test.three.views[node], ask_in_step, asker), 0);
-    assert_true(world_run_until(world, is_answered, asker, 20000));
+}
+
+/* Sends the payload, and clears it. */
+static int ask(struct asker *asker, size_t node, enum bucket_method method)
+{
+    begin_asking(asker, node, method);
+    assert_true(world_run_until(asker->test.three.world, is_answered, asker, 20000));
     replica_buffer_clear(&asker->payload);
     return asker->code;
 }
@@ -113,13 +120,18 @@ static void store_object(struct asker *asker, uint64_t size)
     world_bucket_write(asker->test.bucket, path, body, size);
 }
 
-static int register_new(struct asker *asker, size_t node)
+static void pack_new(struct asker *asker)
 {
     replica_pack_array(&asker->payload, 4);
     replica_pack_uint(&asker->payload, BUCKET_REGISTER_NEW);
     replica_pack_id(&asker->payload, &asker->ticket.object);
     replica_pack_id(&asker->payload, &asker->ticket.nonce);
     replica_pack_bin(&asker->payload, asker->index.data, asker->index.size);
+}
+
+static int register_new(struct asker *asker, size_t node)
+{
+    pack_new(asker);
     return ask(asker, node, BUCKET_METHOD_REGISTER);
 }
 
@@ -375,6 +387,206 @@ static void a_scoped_credential_gets_only_the_keys_of_its_volumes(void **state)
     end(&asker);
 }
 
+/* Batches */
+
+static struct replica_buffer take_payload(struct asker *asker)
+{
+    const struct replica_buffer taken = asker->payload;
+    asker->payload = (struct replica_buffer){0};
+    return taken;
+}
+
+static void a_bad_item_of_a_batch_fails_alone(void **state)
+{
+    struct replica_buffer items[4] = {{0}};
+    struct bucket_batch_request request = {.method = BUCKET_METHOD_REGISTER, .n = 4};
+    struct bucket_batch_answer answer = {.n = 0};
+    struct asker asker;
+    (void)state;
+    begin(&asker, 20 /* seed */);
+
+    /* The items are garbage, a sound object, a forged id, and an object that was never uploaded. */
+    replica_pack_uint(&items[0], 7);
+    store_object(&asker, asker.size);
+    pack_new(&asker);
+    items[1] = take_payload(&asker);
+    asker.ticket.nonce.bytes[0] ^= 1;
+    pack_new(&asker);
+    items[2] = take_payload(&asker);
+    struct bucket_grant grant;
+    assert_int_equal(ask_for_url(&asker, GOSSIP_BUCKET_DIGEST_SIZE), 0);
+    assert_int_equal(REPLICA_DECODE(asker.answer.data, asker.answer.size, bucket_wire_grant, &grant), 0);
+    asker.ticket = grant.ticket;
+    pack_new(&asker);
+    items[3] = take_payload(&asker);
+
+    for (size_t i = 0; i < request.n; i++)
+        request.items[i] = (struct bucket_batch_item){.data = items[i].data, .size = items[i].size};
+    REPLICA_ENCODE(&asker.payload, bucket_wire_batch_request, &request);
+    assert_int_equal(ask(&asker, WRITER, BUCKET_METHOD_BATCH), 0);
+
+    assert_int_equal(REPLICA_DECODE(asker.answer.data, asker.answer.size, bucket_wire_batch_answer, &answer),
+                     0);
+    assert_int_equal(answer.n, request.n);
+    assert_int_equal(answer.items[0].code, REPLICA_E_MALFORMED);
+    assert_int_equal(answer.items[1].code, 0);
+    assert_int_equal(answer.items[2].code, REPLICA_E_MALFORMED);
+    assert_int_equal(answer.items[3].code, REPLICA_E_NOTFOUND);
+    const struct replica_location location = only_location(&asker, &asker.extent.content);
+    expect_claim(&asker, &location, WRITER);
+
+    for (size_t i = 0; i < request.n; i++)
+        replica_buffer_close(&items[i]);
+    end(&asker);
+}
+
+static void begin_batch_of_urls(struct asker *asker, size_t n)
+{
+    const struct bucket_write_url url = {.object = {.size = asker->size, .index_size = asker->index.size}};
+    struct bucket_batch_request request = {.method = BUCKET_METHOD_WRITE_URL, .n = n};
+    struct replica_buffer item = {0};
+
+    REPLICA_ENCODE(&item, bucket_wire_write_url, &url);
+    for (size_t i = 0; i < n; i++)
+        request.items[i] = (struct bucket_batch_item){.data = item.data, .size = item.size};
+    REPLICA_ENCODE(&asker->payload, bucket_wire_batch_request, &request);
+    begin_asking(asker, WRITER, BUCKET_METHOD_BATCH);
+
+    replica_buffer_clear(&asker->payload);
+    replica_buffer_close(&item);
+}
+
+static uint64_t count_signed(const struct asker *asker)
+{
+    return world_bucket_traffic(asker->test.three.world, 0).requests[GOSSIP_BUCKET_PRESIGN_PUT];
+}
+
+static int hold_signatures(void *context, size_t node, const struct gossip_bucket_order *order)
+{
+    (void)context;
+    (void)node;
+    return order->operation == GOSSIP_BUCKET_PRESIGN_PUT ? WORLD_BUCKET_HOLD_RESULT : WORLD_BUCKET_PASS;
+}
+
+/* The batches wait for longer than the timeout of a silent voter, and none fails or runs twice. */
+static void a_busy_voter_queues_batches(void **state)
+{
+    const size_t batches = 7;
+    struct asker asker;
+    (void)state;
+    begin(&asker, 21 /* seed */);
+    struct world *world = asker.test.three.world;
+    const uint64_t signed_before = count_signed(&asker);
+    asker.successes = 0;
+
+    world_bucket_set_filter(world, hold_signatures, NULL);
+    for (size_t i = 0; i < batches; i++)
+        begin_batch_of_urls(&asker, BUCKET_BATCH_ITEMS_MAX);
+    world_run_for(world, 15000);
+    assert_int_equal(count_signed(&asker) - signed_before, 256);
+    assert_int_equal(asker.code, WORLD_PENDING);
+
+    world_bucket_set_filter(world, NULL, NULL);
+    world_bucket_release(world);
+    world_run_for(world, 200);
+    assert_int_equal(asker.successes, batches);
+    assert_int_equal(count_signed(&asker) - signed_before, batches * BUCKET_BATCH_ITEMS_MAX);
+    end(&asker);
+}
+
+/* The repetitions wait behind the request, as in the queue of a busy event loop. */
+static void a_late_answer_does_not_repeat_a_batch(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 22 /* seed */);
+    struct world *world = asker.test.three.world;
+    const uint64_t signed_before = count_signed(&asker);
+
+    world_link_set(world, 0, WRITER, &(struct world_link){.delay = {2000, 2000}, .in_order = true});
+    begin_batch_of_urls(&asker, 5 /* items */);
+    world_run_for(world, 5000);
+    assert_int_equal(asker.code, 0);
+    assert_int_equal(count_signed(&asker) - signed_before, 5);
+    end(&asker);
+}
+
+static void a_lost_batch_is_sent_again(void **state)
+{
+    struct asker asker;
+    (void)state;
+    begin(&asker, 23 /* seed */);
+    struct world *world = asker.test.three.world;
+
+    world_link_cut(world, WRITER, 0);
+    begin_batch_of_urls(&asker, 5 /* items */);
+    world_run_for(world, 100);
+    assert_int_equal(asker.code, WORLD_PENDING);
+
+    world_link_mend(world, WRITER, 0);
+    world_run_for(world, 2000);
+    assert_int_equal(asker.code, 0);
+    end(&asker);
+}
+
+static int drop_calls_of_writer(void *context, size_t from, size_t to, enum gossip_module module,
+                                uint8_t type)
+{
+    (void)context;
+    (void)to;
+    (void)type;
+    return from == WRITER && module == GOSSIP_MODULE_BUCKET;
+}
+
+/* Answers the writer's first call as a voter does that does not know its method. */
+static void refuse_method(struct test_bucket *test)
+{
+    struct world *world = test->three.world;
+    struct replica_buffer answer = {0};
+
+    REPLICA_LIST_EACH (const struct gossip_rpc_call, call, &world_peer(world, WRITER)->rpc.calls, link) {
+        if (call->kind->module != GOSSIP_MODULE_BUCKET || answer.size > 0)
+            continue;
+        replica_pack_array(&answer, 4);
+        replica_pack_id(&answer, &call->volume);
+        replica_pack_id(&answer, &call->id);
+        replica_pack_int(&answer, REPLICA_E_VERSION);
+        replica_pack_bin(&answer, "", 0);
+    }
+    assert_true(answer.size > 0);
+
+    const struct gossip_principal voter = {
+        .store = world_store(world, 0), .role = GOSSIP_ROLE_VOTER, .every_volume = true};
+    world_say(world, WRITER, &voter, GOSSIP_MODULE_BUCKET, 2 /* ANSWER */, &answer, NULL);
+    replica_buffer_close(&answer);
+}
+
+static void a_voter_of_0_6_gets_single_calls(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 24 /* seed */, 4 /* nodes */);
+    struct world *world = test.three.world;
+
+    world_network_set_filter(world, drop_calls_of_writer, NULL);
+    const struct replica_content_id content =
+        test_bucket_put(&test, WRITER, "f", TEST_BUCKET_DIRECT_BYTES, 1 /* seed */);
+    struct world_call *commit = world_view_commit_start(world, WRITER, &test.three.views[WRITER]);
+    world_run_for(world, 200);
+    refuse_method(&test);
+
+    world_network_set_filter(world, NULL, NULL);
+    assert_int_equal(world_call_wait(world, commit), 0);
+    assert_int_equal(world_bucket_traffic(world, WRITER).requests[GOSSIP_BUCKET_PUT], 1);
+    for (size_t voter = 0; voter < 3; voter++) {
+        const struct bucket_volume *volume =
+            bucket_find(world_peer(world, voter)->bucket, &test.three.volume);
+        assert_int_equal(volume->batches.paced_until_ms, 0); /* It has seen no batch. */
+        assert_false(test_bucket_node_has(&test, voter, &content));
+    }
+    test_bucket_end(&test);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -390,6 +602,11 @@ int main(void)
         cmocka_unit_test(a_content_with_too_many_locations_gets_no_further_claims),
         cmocka_unit_test(an_older_node_gets_no_urls_of_an_encrypted_bucket),
         cmocka_unit_test(a_scoped_credential_gets_only_the_keys_of_its_volumes),
+        cmocka_unit_test(a_bad_item_of_a_batch_fails_alone),
+        cmocka_unit_test(a_busy_voter_queues_batches),
+        cmocka_unit_test(a_late_answer_does_not_repeat_a_batch),
+        cmocka_unit_test(a_lost_batch_is_sent_again),
+        cmocka_unit_test(a_voter_of_0_6_gets_single_calls),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

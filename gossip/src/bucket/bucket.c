@@ -18,6 +18,7 @@
 #include "bucket/read/bucket_read.h"
 #include "bucket/recover/bucket_recover.h"
 #include "bucket/write/bucket_append.h"
+#include "bucket/write/bucket_batch.h"
 #include "bucket/write/bucket_early.h"
 #include "bucket/write/bucket_register.h"
 #include "bucket/write/bucket_stage.h"
@@ -30,15 +31,24 @@
 
 #define MINUTE_MS (60 * 1000)
 
-static const struct bucket_part *const PARTS[] = {
-    /* In the order in which they tick and are closed. */
-    &bucket_owner_part,    &bucket_deputy_part,  &bucket_witness_part,  &bucket_points_part,
-    &bucket_early_part,    &bucket_upload_part,  &bucket_register_part, &bucket_read_urls_part,
-    &bucket_data_key_part, &bucket_probe_part,   &bucket_backlog_part,  &bucket_backlog_drain_part,
-    &bucket_stage_part,    &bucket_audit_part,   &bucket_check_part,    &bucket_losses_part,
-    &bucket_wipe_part,     &bucket_collect_part, &bucket_append_part,   &bucket_idle_part,
-    &bucket_erase_part,    &bucket_doubt_part,   &bucket_link_part,     &bucket_job_part,
-    &bucket_recover_part, /* last, because it writes to the map */
+static const struct bucket_part
+    *const PARTS[] =
+        {
+            /* In the order in which they tick and are closed. */
+            &bucket_owner_part,    &bucket_deputy_part,
+            &bucket_witness_part,  &bucket_points_part,
+            &bucket_early_part,    &bucket_upload_part,
+            &bucket_batch_part,    &bucket_batch_serve_part,
+            &bucket_register_part, &bucket_read_urls_part,
+            &bucket_data_key_part, &bucket_probe_part,
+            &bucket_backlog_part,  &bucket_backlog_drain_part,
+            &bucket_stage_part,    &bucket_audit_part,
+            &bucket_check_part,    &bucket_losses_part,
+            &bucket_wipe_part,     &bucket_collect_part,
+            &bucket_append_part,   &bucket_idle_part,
+            &bucket_erase_part,    &bucket_doubt_part,
+            &bucket_link_part,     &bucket_job_part,
+            &bucket_recover_part, /* last, because it writes to the map */
 };
 #define PARTS_N (sizeof PARTS / sizeof PARTS[0])
 

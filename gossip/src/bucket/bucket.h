@@ -9,7 +9,7 @@
  *   bucket_job.c     chains of calls that are cancelled as a whole
  *   bucket_data_key.c  the key with which a cache reads and writes an encrypted bucket
  *   bucket_id_set.c  bounded sets of ids
- *   write/           uploads, their registration at a voter, and the upload phase of a commit
+ *   write/           uploads, their batches and registration at a voter, and the upload phase of a commit
  *   read/            locations, presigned URLs and leases, for the swarm
  *   backlog/         what a voter keeps by its bytes, until it is in the bucket
  *   owner/           who owns a prefix, who archives, and the probe of a new bucket
@@ -42,6 +42,12 @@ struct bucket_volume {
     struct replica_list uploads; /* from the oldest on */
     struct replica_list streams; /* likewise */
     struct bucket_stages *stages;
+    struct bucket_lanes *lanes;
+    struct {
+        struct replica_list queue;
+        size_t bytes;
+        uint64_t paced_until_ms;
+    } batches; /* that this voter is asked for: write/bucket_batch_serve.c */
     struct bucket_registrar *registrar;
     struct bucket_reads *reads;
     struct bucket_data_key *data_key;
@@ -219,6 +225,7 @@ enum bucket_method {
     BUCKET_METHOD_ERASED,
     BUCKET_METHOD_BACKLOG,
     BUCKET_METHOD_LINK,
+    BUCKET_METHOD_BATCH,
     BUCKET_METHODS_N
 };
 
@@ -243,6 +250,7 @@ int bucket_remote_ask_voters(struct gossip_bucket *bucket, const struct bucket_q
 /* A request that this voter works on. It is a value, which a method copies if it answers later. */
 struct bucket_caller {
     struct replica_id store, volume, call;
+    struct bucket_batch_result *item; /* NULL unless the request is part of a batch: write/bucket_batch.h */
 };
 /* A method has to call bucket_remote_answer or bucket_remote_fail once, now or later. Until then, repetitions of the
  * request are told that it is in progress. The caller's permission has been checked, and payload is untrusted. If the method

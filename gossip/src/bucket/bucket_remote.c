@@ -1,6 +1,10 @@
 /* Calls between nodes. The asker repeats a request until it is answered. A voter remembers only the requests that it is
  * working on, and answers their repetitions with AGAIN, so a call can take any time while a dead voter is noticed soon.
  *
+ * A repetition that waits in the queue of a busy voter may find the request finished, and run it again. That is too
+ * costly for a batch, so its repetition is an *inquiry*: an ASK without a payload. A voter that is not working on the
+ * request answers ABSENT, and only then gets the payload again.
+ *
  *   ASK      volume, call id, method, payload
  *   ANSWER   volume, call id, code, payload (with a code: the reason) */
 #include "bucket/bucket.h"
@@ -21,6 +25,7 @@
 #include "bucket/read/bucket_link.h"
 #include "bucket/read/bucket_origin.h"
 #include "bucket/read/bucket_read.h"
+#include "bucket/write/bucket_batch.h"
 #include "bucket/write/bucket_confirm.h"
 #include "bucket/write/bucket_conflicts.h"
 #include "bucket/write/bucket_register.h"
@@ -40,6 +45,7 @@ enum { MESSAGE_ASK = 1, MESSAGE_ANSWER };
 #define REPEAT_MS       1000
 #define FIRST_REPEAT_MS 250  /* A voter ignores requests until it knows of a new volume or bucket. */
 #define SWITCH_MS       3000 /* of silence, after which another voter is asked */
+#define BUSY_REPEAT_MS  2000 /* A voter has confirmed a batch, and hundreds of writers may be inquiring. */
 #define SILENCE_MS      10000
 #define WORKING_MAX     16384 /* requests in progress at a voter; further ones are told AGAIN */
 
@@ -62,6 +68,7 @@ static const struct method {
     [BUCKET_METHOD_LINK] = {MAY_READ, bucket_link_read_serve},
     [BUCKET_METHOD_WRITE_URL] = {MAY_WRITE, bucket_register_write_url},
     [BUCKET_METHOD_REGISTER] = {MAY_WRITE, bucket_register_receive},
+    [BUCKET_METHOD_BATCH] = {MAY_WRITE, bucket_batch_serve},
     [BUCKET_METHOD_COPY] = {MAY_WRITE, bucket_register_copy},
     [BUCKET_METHOD_CONFIRM] = {MAY_WRITE, bucket_confirm_method},
     [BUCKET_METHOD_CONFLICTS] = {MAY_WRITE, bucket_conflicts_method},
@@ -90,6 +97,8 @@ struct asking {
     struct replica_link link;
     struct gossip_bucket *bucket;
     bool may_switch, to_archiver, is_optional;
+    bool inquires;
+    struct replica_id sent_to; /* the voter that got the whole message last */
     struct replica_buffer message;
     bucket_done_fn *done;
     void *context;
@@ -173,9 +182,19 @@ static void choose_addressee(const struct gossip_rpc_call *call, bool is_silent,
 static bool encode_ask(const struct gossip_rpc_call *call, const struct replica_id *to,
                        struct replica_buffer *out)
 {
-    const struct asking *asking = call->context;
+    struct asking *asking = call->context;
     if (asking->is_optional && !gossip_rpc_is_responsive(call->rpc, to))
         return false;
+
+    if (asking->inquires && replica_id_equal(to, &asking->sent_to) &&
+        !REPLICA_MUTANT(BUCKET_BATCH_REPEATED)) {
+        const struct envelope inquiry = {
+            .volume = call->volume, .call = call->id, .number = BUCKET_METHOD_BATCH};
+        REPLICA_ENCODE(out, code_envelope, &inquiry);
+        return true;
+    }
+
+    asking->sent_to = *to;
     replica_buffer_append(out, asking->message.data, asking->message.size);
     return true;
 }
@@ -213,6 +232,7 @@ static int start_asking(struct gossip_bucket *bucket, const struct bucket_questi
     asking->may_switch = replica_id_is_zero(&question->to);
     asking->to_archiver = question->to_archiver;
     asking->is_optional = question->is_optional;
+    asking->inquires = question->method == BUCKET_METHOD_BATCH;
     asking->call = (struct gossip_rpc_call){
         .kind = &ASK,
         .context = asking,
@@ -322,6 +342,15 @@ static int receive_answer(void *context, const struct gossip_message *message, s
     struct asking *asking = call->context;
     if (!may_answer(bucket, asking, message->from))
         return REPLICA_E_DENIED;
+
+    /* This is no sign of progress: a path may lose all large messages, and then another voter must be tried. */
+    if (asking->inquires && answer.number == REPLICA_E_ABSENT) {
+        if (replica_id_equal(&message->from->store, &asking->sent_to))
+            gossip_update_send(update, &asking->sent_to, GOSSIP_MODULE_BUCKET, MESSAGE_ASK, &asking->message,
+                               false);
+        return 0;
+    }
+
     gossip_rpc_progress(call, &message->from->store);
     if (answer.number == REPLICA_E_AGAIN && is_stalled(bucket, asking, &answer))
         return finish_asking(
@@ -331,6 +360,8 @@ static int receive_answer(void *context, const struct gossip_message *message, s
                 .reason = "the volume's voter has made no progress, so the bucket or another voter may be "
                           "unreachable; run `remora doctor` on that voter, or raise the timeout"});
     if (answer.number == REPLICA_E_AGAIN) {
+        if (asking->inquires)
+            gossip_rpc_postpone(call, BUSY_REPEAT_MS);
         gossip_update_progress(update, asking->token, NULL);
         return 0;
     }
@@ -416,6 +447,18 @@ static void end_working(struct bucket_remote *remote, const struct bucket_caller
     free(working);
 }
 
+static void end_request(struct gossip_bucket *bucket, const struct bucket_caller *caller, int code,
+                        const void *payload, size_t n)
+{
+    if (caller->item != NULL) {
+        bucket_batch_serve_answer(bucket, caller->item, code, payload, n);
+        return;
+    }
+
+    send_answer(bucket, caller, code, payload, n);
+    end_working(bucket->remote, caller);
+}
+
 void bucket_remote_answer(struct gossip_bucket *bucket, const struct bucket_caller *caller,
                           const struct replica_buffer *payload)
 {
@@ -423,17 +466,15 @@ void bucket_remote_answer(struct gossip_bucket *bucket, const struct bucket_call
         bucket_remote_fail(bucket, caller, REPLICA_E_NOMEM, "the voter is out of memory");
         return;
     }
-    send_answer(bucket, caller, 0, payload == NULL ? NULL : payload->data,
+    end_request(bucket, caller, 0, payload == NULL ? NULL : payload->data,
                 payload == NULL ? 0 : payload->size);
-    end_working(bucket->remote, caller);
 }
 
 void bucket_remote_fail(struct gossip_bucket *bucket, const struct bucket_caller *caller, int code,
                         const char *reason)
 {
     assert(code < 0);
-    send_answer(bucket, caller, code, reason, strlen(reason));
-    end_working(bucket->remote, caller);
+    end_request(bucket, caller, code, reason, strlen(reason));
 }
 
 /* Errors: those of gossip_access_check. */
@@ -465,6 +506,10 @@ static int run_method(struct gossip_bucket *bucket, const struct gossip_principa
         send_again(bucket, caller);
         return 0;
     }
+    if (number == BUCKET_METHOD_BATCH && n == 0) { /* The request is lost, or its answer has left already. */
+        send_answer(bucket, caller, REPLICA_E_ABSENT, NULL, 0);
+        return 0;
+    }
     refusal = admit_ask(bucket, &caller->volume, from, method->permission);
     if (number == BUCKET_METHOD_LINK && REPLICA_MUTANT(ORIGIN_LINK_FOR_ANYONE))
         refusal = 0;
@@ -492,7 +537,8 @@ static int receive_ask(void *context, const struct gossip_message *message, stru
     (void)update;
     if (REPLICA_DECODE(message->payload, message->size, code_envelope, &ask) != 0)
         return REPLICA_E_MALFORMED;
-    const struct bucket_caller caller = {message->from->store, ask.volume, ask.call};
+    const struct bucket_caller caller = {
+        .store = message->from->store, .volume = ask.volume, .call = ask.call};
     return run_method(context, message->from, &caller, ask.number, ask.payload, ask.n);
 }
 

@@ -323,6 +323,9 @@
     X(LEAVES_TRUST_LEAF_IDS, "an object's leaf ids must lead to the id of their chunk")                      \
     X(LEAVES_TRUST_CHUNK_IDS, "the chunk ids for leaves must lead to the content id")                        \
     X(BUCKET_REGISTER_ANY_SIZE, "an object is registered only if the bucket has it with the right size")     \
+    X(BUCKET_BATCH_SHARES_RESULT, "each item of a batch has its own result")                                 \
+    X(BUCKET_BATCH_NEVER_WAITS, "a voter checks a limited number of objects at once")                        \
+    X(BUCKET_BATCH_REPEATED, "a batch is sent again only if its voter asks for that")                        \
     X(BUCKET_REGISTER_ANY_AGE, "an object is registered only while the collector leaves it alone")           \
     X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \
     X(BUCKET_VERIFY_ANY_WRITER, "only a voter's locations are verified")                                     \

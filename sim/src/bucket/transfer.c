@@ -38,6 +38,7 @@ struct transfer {
     struct gossip_random random;
     enum world_bucket_verdict verdict;
     bool is_held;
+    bool is_charged; /* Its result has a place in the queue of the event loop. */
     uint64_t passed; /* bytes of this stage */
     struct replica_buffer data;
     int code;
@@ -526,8 +527,24 @@ static void receive(struct transfer *transfer)
     end_with(transfer, transfer->code);
 }
 
+static bool waits_for_loop(struct transfer *transfer)
+{
+    if (transfer->is_charged)
+        return false;
+    transfer->is_charged = true;
+
+    const uint64_t at_ms = shell_charge(node_of(transfer), 1);
+    if (at_ms <= transfer->world->now_ms)
+        return false;
+    plan(transfer, ENDING, at_ms);
+    return true;
+}
+
 static void report_result(struct transfer *transfer)
 {
+    if (waits_for_loop(transfer))
+        return;
+
     struct transfer **link = &node_of(transfer)->bucket.transfers;
     const int code = transfer->code;
     const struct gossip_bucket_result result = {.token = transfer->order->token,

@@ -158,12 +158,14 @@ uint64_t world_node_loop_us(const struct world *world, size_t node)
     return node_at(world, node)->loop_us;
 }
 
-/* A message from another node was charged on its arrival, which gave it its place in the loop's queue. */
+/* The result of an order, and a message from another node, were charged on their arrival. That gave them
+ * their places in the loop's queue. */
 static void charge_step(struct node *node, const struct gossip_peer_event *event)
 {
     const struct gossip_update *update = &node->world->update;
     const bool is_charged =
-        event->kind == GOSSIP_PEER_EVENT_MESSAGE && event->message.from != &node->principal;
+        event->kind == GOSSIP_PEER_EVENT_BUCKET ||
+        (event->kind == GOSSIP_PEER_EVENT_MESSAGE && event->message.from != &node->principal);
 
     shell_charge(node, (is_charged ? 0 : 1) + update->sends_n + update->uploads_n + update->orders_n);
 }

@@ -148,6 +148,30 @@ void bucket_wire_registered(struct replica_codec *c, struct bucket_registered *r
     replica_codec_end(c);
 }
 
+void bucket_wire_batch_request(struct replica_codec *c, struct bucket_batch_request *request)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &request->method, BUCKET_METHOD_REGISTER);
+    replica_codec_require(c, request->method >= BUCKET_METHOD_WRITE_URL);
+    REPLICA_CODEC_EACH (c, i, &request->n, BUCKET_BATCH_ITEMS_MAX)
+        replica_codec_bin(c, &request->items[i].data, &request->items[i].size, BUCKET_PAYLOAD_MAX);
+    replica_codec_require(c, request->n > 0);
+    replica_codec_end(c);
+}
+
+void bucket_wire_batch_answer(struct replica_codec *c, struct bucket_batch_answer *answer)
+{
+    replica_codec_begin(c);
+    REPLICA_CODEC_EACH (c, i, &answer->n, BUCKET_BATCH_ITEMS_MAX) {
+        replica_codec_begin(c);
+        bucket_wire_code(c, &answer->items[i].code);
+        replica_codec_bin(c, &answer->items[i].data, &answer->items[i].size, BUCKET_PAYLOAD_MAX);
+        replica_codec_end(c);
+    }
+    replica_codec_bool(c, &answer->is_busy);
+    replica_codec_end(c);
+}
+
 void bucket_wire_sorted_ids(struct replica_codec *c, struct bucket_sorted_ids *objects)
 {
     const uint8_t *bytes = (const uint8_t *)objects->ids;

@@ -94,6 +94,26 @@ void bucket_wire_register(struct replica_codec *c, struct bucket_register *reque
 void bucket_wire_copy(struct replica_codec *c, struct bucket_copy *request);
 void bucket_wire_registered(struct replica_codec *c, struct bucket_registered *registered);
 
+/* BATCH has the payloads of calls to one method → the answer to each of them */
+#define BUCKET_BATCH_ITEMS_MAX 64 /* The URLs of so many fit into an answer, with session tokens of 4 KiB. */
+struct bucket_batch_item {
+    int code;            /* only in an answer */
+    const uint8_t *data; /* the payload, or with a code the reason */
+    size_t size;
+};
+struct bucket_batch_request {
+    enum bucket_method method; /* WRITE_URL or REGISTER */
+    struct bucket_batch_item items[BUCKET_BATCH_ITEMS_MAX];
+    size_t n;
+};
+struct bucket_batch_answer {
+    struct bucket_batch_item items[BUCKET_BATCH_ITEMS_MAX];
+    size_t n;
+    bool is_busy; /* The voter wants fewer and larger batches. */
+};
+void bucket_wire_batch_request(struct replica_codec *c, struct bucket_batch_request *request);
+void bucket_wire_batch_answer(struct replica_codec *c, struct bucket_batch_answer *answer);
+
 /* EVACUATE, and the end of AUDIT: 1 to BUCKET_AUDIT_OBJECTS_MAX ascending ids. */
 struct bucket_sorted_ids {
     const struct replica_id *ids;

@@ -105,7 +105,7 @@ static int on_presigned(struct gossip_bucket *bucket, void *context, const struc
     if (has_failed(bucket, registration, answer))
         return 0;
     BUCKET_ANSWER(bucket, &registration->caller, bucket_wire_grant, &grant);
-    bucket_register_batch_remove(registration);
+    bucket_register_batch_remove(bucket, registration);
     return 0;
 }
 
@@ -153,10 +153,9 @@ static int on_confirmed(struct gossip_bucket *bucket, void *context, const struc
 {
     struct registration *registration = context;
     if (answer->code == 0 || (answer->code == REPLICA_E_IO && REPLICA_MUTANT(BUCKET_INHERIT_UNCONFIRMED)))
-        bucket_register_batch_set_ready(registration);
+        bucket_register_batch_set_ready(bucket, registration);
     else
         bucket_register_batch_fail(bucket, registration, REPLICA_E_STALE, answer->reason);
-    bucket->update->again = true;
     return 0;
 }
 

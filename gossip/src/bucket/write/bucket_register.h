@@ -17,6 +17,9 @@ bool bucket_register_can_copy(const struct gossip_volume *origin, const struct g
 int bucket_register_batch_find_object(struct gossip_bucket *bucket, struct replica_volume *replica,
                                       const struct replica_id *id, struct replica_object *ret_object);
 
+/* The registrations of the volume that are in the stage CHECKING. */
+size_t bucket_register_batch_count_checking(const struct bucket_volume *volume);
+
 bucket_method_fn bucket_register_write_url, bucket_register_receive, bucket_register_copy;
 extern const struct bucket_part bucket_register_part;
 
@@ -44,8 +47,8 @@ struct registration {
 struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, struct bucket_volume *volume,
                                                const struct bucket_caller *caller, size_t n);
 /* Its checks have passed, so the next commit may take it. Its object and locations are final. */
-void bucket_register_batch_set_ready(struct registration *registration);
-void bucket_register_batch_remove(struct registration *registration);
+void bucket_register_batch_set_ready(struct gossip_bucket *bucket, struct registration *registration);
+void bucket_register_batch_remove(struct gossip_bucket *bucket, struct registration *registration);
 /* A repetition of a COPY can cross its answer, so a voter remembers its latest copies. The second function sets the
  * object's id if the same request has been carried out. */
 void bucket_register_batch_note_copy(const struct registration *registration);

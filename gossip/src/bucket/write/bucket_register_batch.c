@@ -7,6 +7,7 @@
 
 #include "bucket/bucket_job.h"
 #include "bucket/write/bucket_append.h"
+#include "bucket/write/bucket_batch.h"
 #include "bucket/write/bucket_quota.h"
 #include "gossip/answer.h"
 #include "replica/mutant.h"
@@ -43,6 +44,7 @@ struct ready {
 struct bucket_registrar {
     struct replica_list queue; /* in the order of their arrival */
     size_t queued;             /* their locations */
+    size_t checking;           /* registrations in that stage */
     struct ready ready;
     size_t commits; /* in flight */
     uint64_t batch; /* the number of the next one */
@@ -79,7 +81,21 @@ struct registration *bucket_register_batch_add(struct gossip_bucket *bucket, str
     registration->locations_n = n;
     replica_list_append(&volume->registrar->queue, &registration->link);
     volume->registrar->queued += n;
+    volume->registrar->checking++;
     return registration;
+}
+
+size_t bucket_register_batch_count_checking(const struct bucket_volume *volume)
+{
+    return volume->registrar == NULL ? 0 : volume->registrar->checking;
+}
+
+static void end_checking(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    assert(volume->registrar->checking > 0);
+
+    volume->registrar->checking--;
+    bucket_batch_serve_resume(bucket, volume);
 }
 
 static void add_ready(struct ready *ready, const struct registration *registration)
@@ -98,17 +114,34 @@ static void subtract_ready(struct ready *ready, const struct registration *regis
         ready->inherited--;
 }
 
-void bucket_register_batch_set_ready(struct registration *registration)
+/* Inherited locations wait for all commits in flight, because the map does not show these yet. */
+static bool is_commit_due(const struct bucket_registrar *registrar)
+{
+    if (registrar->commits == 0)
+        return registrar->ready.ops > 0;
+    if (registrar->commits == COMMITS_IN_FLIGHT_MAX || registrar->ready.inherited > 0)
+        return false;
+    return registrar->ready.ops >= BATCH_OPS_MAX / 2;
+}
+
+void bucket_register_batch_set_ready(struct gossip_bucket *bucket, struct registration *registration)
 {
     assert(registration->stage == REGISTRATION_CHECKING);
 
     registration->stage = REGISTRATION_READY;
     add_ready(&registration->volume->registrar->ready, registration);
+    end_checking(bucket, registration->volume);
+
+    /* Otherwise the end of a commit in flight causes the tick. */
+    if (is_commit_due(registration->volume->registrar))
+        bucket->update->again = true;
 }
 
-void bucket_register_batch_remove(struct registration *registration)
+void bucket_register_batch_remove(struct gossip_bucket *bucket, struct registration *registration)
 {
     struct bucket_registrar *registrar = registration->volume->registrar;
+    if (registration->stage == REGISTRATION_CHECKING)
+        end_checking(bucket, registration->volume);
     if (registration->stage == REGISTRATION_READY)
         subtract_ready(&registrar->ready, registration);
     replica_list_remove(&registrar->queue, &registration->link);
@@ -120,7 +153,7 @@ void bucket_register_batch_fail(struct gossip_bucket *bucket, struct registratio
                                 const char *reason)
 {
     bucket_remote_fail(bucket, &registration->caller, code, reason);
-    bucket_register_batch_remove(registration);
+    bucket_register_batch_remove(bucket, registration);
 }
 
 void bucket_register_batch_note_copy(const struct registration *registration)
@@ -178,7 +211,7 @@ static void end_batch(struct gossip_bucket *bucket, struct bucket_volume *volume
             BUCKET_ANSWER(bucket, &at->caller, bucket_wire_registered, &answer);
         else
             bucket_remote_fail(bucket, &at->caller, code, reason);
-        bucket_register_batch_remove(at);
+        bucket_register_batch_remove(bucket, at);
     }
 }
 
@@ -418,16 +451,6 @@ static bool is_in_flight(const struct bucket_registrar *registrar, const struct 
     return false;
 }
 
-/* Inherited locations wait for all commits in flight, because the map does not show these yet. */
-static bool is_commit_due(const struct bucket_registrar *registrar)
-{
-    if (registrar->commits == 0)
-        return registrar->ready.ops > 0;
-    if (registrar->commits == COMMITS_IN_FLIGHT_MAX || registrar->ready.inherited > 0)
-        return false;
-    return registrar->ready.ops >= BATCH_OPS_MAX / 2;
-}
-
 static int fill_batch(struct gossip_bucket *bucket, struct bucket_registrar *registrar, struct batch *batch)
 {
     int rv = 0;
@@ -485,13 +508,14 @@ static void close_volume(struct gossip_bucket *bucket, struct bucket_volume *vol
 static void check_registrar(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
 {
     const struct bucket_registrar *registrar = volume->registrar;
-    size_t queued = 0, commits = 0;
+    size_t queued = 0, checking = 0, commits = 0;
     struct ready ready = {0};
     if (registrar == NULL)
         return;
     REPLICA_LIST_EACH (const struct registration, at, &registrar->queue, link) {
         assert(at->volume == volume);
         queued += at->locations_n;
+        checking += at->stage == REGISTRATION_CHECKING;
         if (at->stage == REGISTRATION_READY)
             add_ready(&ready, at);
         if (at->stage != REGISTRATION_COMMITTING)
@@ -501,6 +525,7 @@ static void check_registrar(const struct gossip_bucket *bucket, const struct buc
         commits += bucket_call_has_callback(bucket, at);
     }
     assert(queued == registrar->queued);
+    assert(checking == registrar->checking);
     assert(ready.ops == registrar->ready.ops);
     assert(ready.inherited == registrar->ready.inherited);
     assert(commits == registrar->commits);

@@ -7,6 +7,7 @@
 #include "bucket/write/bucket_upload_transfer.h"
 
 #include "bucket/bucket_data_key.h"
+#include "bucket/write/bucket_batch.h"
 #include "cluster/control/control.h"
 #include "replica/object_head.h"
 
@@ -91,10 +92,16 @@ int bucket_upload_transfer_add_reused(struct gossip_bucket *bucket, struct uploa
     return 0;
 }
 
+static void forget_calls(struct gossip_bucket *bucket, const struct transfer *transfer)
+{
+    bucket_call_forget(bucket, transfer);
+    bucket_batch_forget(transfer->upload->volume, transfer);
+}
+
 void bucket_upload_transfer_remove(struct gossip_bucket *bucket, struct transfer *transfer)
 {
     replica_list_remove(&transfer->upload->transfers, &transfer->link);
-    bucket_call_forget(bucket, transfer);
+    forget_calls(bucket, transfer);
     replica_buffer_close(&transfer->index);
     free(transfer->extents);
     free(transfer);
@@ -106,7 +113,7 @@ void bucket_upload_transfer_remove(struct gossip_bucket *bucket, struct transfer
 
 static void start_over(struct gossip_bucket *bucket, struct transfer *transfer, uint32_t pause_ms)
 {
-    bucket_call_forget(bucket, transfer);
+    forget_calls(bucket, transfer);
     transfer->checked = transfer->fetches = 0;
     schedule(bucket, transfer, TRANSFER_FETCHING, pause_ms);
 }
@@ -231,8 +238,8 @@ static int ask_to_register(struct gossip_bucket *bucket, struct transfer *transf
                                             .index_size = transfer->index.size,
                                             .is_claim = transfer->upload->plan.has_claimed_prefix,
                                             .inherited = reused_of(transfer)};
-    return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_REGISTER), bucket_wire_register, &request,
-                      on_registered, transfer);
+    return BUCKET_ASK_WITH(bucket_batch_ask, bucket, question_of(transfer, BUCKET_METHOD_REGISTER),
+                           bucket_wire_register, &request, on_registered, transfer);
 }
 
 static int ask_to_copy(struct gossip_bucket *bucket, struct transfer *transfer)
@@ -361,8 +368,8 @@ static int ask_for_url(struct gossip_bucket *bucket, struct transfer *transfer)
      * The first registration would be too late a sign that this is over: busy voters answer it only after the
      * writer has begun hundreds of small objects. */
     transfer->asked_ms = transfer->upload->has_stored ? bucket->time.now_ms : 0;
-    return BUCKET_ASK(bucket, question_of(transfer, BUCKET_METHOD_WRITE_URL), bucket_wire_write_url, &request,
-                      on_url, transfer);
+    return BUCKET_ASK_WITH(bucket_batch_ask, bucket, question_of(transfer, BUCKET_METHOD_WRITE_URL),
+                           bucket_wire_write_url, &request, on_url, transfer);
 }
 
 static int on_digest(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)

@@ -284,6 +284,15 @@ void gossip_rpc_progress(struct gossip_rpc_call *call, const struct replica_id *
     gossip_rpc_find(call, from)->heard_ms = call->rpc->now_ms;
 }
 
+void gossip_rpc_postpone(struct gossip_rpc_call *call, uint32_t ms)
+{
+    assert(gossip_rpc_is_running(call));
+    assert(call->rpc->update != NULL);
+    assert(call->due_ms != 0);
+
+    call->due_ms = replica_max(call->due_ms, call->rpc->now_ms + ms);
+}
+
 bool gossip_rpc_accept(struct gossip_rpc_call *call, const struct replica_id *from)
 {
     struct gossip_rpc_target *target = gossip_rpc_find(call, from);

@@ -182,6 +182,24 @@ static void the_call_for_a_link_has_its_reference_encodings(void **state)
     assert_int_equal(answer.pause_ms, 1000);
 }
 
+static void a_batch_has_its_reference_encodings(void **state)
+{
+    struct bucket_batch_request request = {.n = 0};
+    struct bucket_batch_answer answer = {.n = 0};
+    (void)state;
+
+    assert_int_equal(BUCKET_METHOD_BATCH, 28);
+    EXPECT_CALL(bucket_wire_batch_request, &request, "920392c40161c4026263");
+    assert_int_equal(request.method, BUCKET_METHOD_REGISTER);
+    assert_int_equal(request.n, 2);
+    assert_int_equal(request.items[1].size, 2);
+
+    EXPECT_CALL(bucket_wire_batch_answer, &answer, "92929200c4016192fec4026263c3");
+    assert_int_equal(answer.n, 2);
+    assert_int_equal(answer.items[1].code, -2);
+    assert_true(answer.is_busy);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -190,6 +208,7 @@ int main(void)
         cmocka_unit_test(a_page_of_a_backlog_has_its_reference_encoding),
         cmocka_unit_test(the_call_for_a_link_has_its_reference_encodings),
         cmocka_unit_test(registrations_have_their_reference_encodings),
+        cmocka_unit_test(a_batch_has_its_reference_encodings),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

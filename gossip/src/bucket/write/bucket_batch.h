@@ -1,0 +1,32 @@
+/* Batches carry the calls that a writer makes for each object: WRITE_URL and REGISTER.
+ *
+ * While the voters keep up, each call leaves at once, as a batch of its own. Once a voter says that it is busy,
+ * a writer has only one batch of each method in flight, and further calls wait for the next. Batches thus grow
+ * with the load. A voter queues the batches that it cannot begin yet outside of its event loop, which
+ * therefore stays responsive to all else.
+ *
+ * Each *item* of a batch passes through its own method, with all of its checks, and succeeds or fails alone.
+ *
+ *   bucket_batch.c        the writer's side
+ *   bucket_batch_serve.c  the voter's side */
+#ifndef GOSSIP_SRC_BUCKET_BATCH_H
+#define GOSSIP_SRC_BUCKET_BATCH_H
+
+#include "bucket/format/bucket_wire.h"
+
+/* As bucket_remote_ask, for a question to any voter of a volume that has a bucket. Errors: NOMEM. */
+int bucket_batch_ask(struct gossip_bucket *bucket, const struct bucket_question *question,
+                     bucket_done_fn *done, void *context);
+/* Cancels the calls of bucket_batch_ask that have this context. */
+void bucket_batch_forget(struct bucket_volume *volume, const void *context);
+extern const struct bucket_part bucket_batch_part;
+
+bucket_method_fn bucket_batch_serve;
+/* Takes the answer to a caller that has an item. With a code, `data` is the reason. */
+void bucket_batch_serve_answer(struct gossip_bucket *bucket, struct bucket_batch_result *item, int code,
+                               const void *data, size_t size);
+/* A registration has passed its checks, which may leave room for the next batch. */
+void bucket_batch_serve_resume(struct gossip_bucket *bucket, const struct bucket_volume *volume);
+extern const struct bucket_part bucket_batch_serve_part;
+
+#endif

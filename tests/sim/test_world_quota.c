@@ -207,23 +207,41 @@ static void a_tag_uses_nothing_of_the_quota(void **state)
     end();
 }
 
-/* The second writer has not seen the first commit, and slow disks keep the voters from applying it at once. */
+/* The voters 1 and 2 hold the commits of voter 0, but do not learn that these are committed. */
+static int keep_behind(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    const bool tells_commits =
+        module == GOSSIP_MODULE_REPLICATION || (module == GOSSIP_MODULE_QUORUM && type == QUORUM_HELD);
+    (void)context;
+    (void)from;
+    return tells_commits && (to == 1 || to == 2) ? DROP : PASS;
+}
+
+/* Voter 0 commits, and then a writer that has not seen that commit. Returns the writer's result. */
+static int commit_after_voter(void)
+{
+    world_network_set_filter(three.world, keep_behind, NULL);
+    assert_int_equal(commit(0), 0);
+
+    struct world_call *call = world_view_commit_start(three.world, WRITER, &three.views[WRITER]);
+    world_run_for(three.world, 3000);
+    world_network_set_filter(three.world, NULL, NULL);
+    return world_call_wait(three.world, call);
+}
+
 static void a_voter_that_is_behind_counts_earlier_commits(void **state)
 {
     (void)state;
     begin();
-    for (size_t i = 0; i < VOTERS; i++)
-        world_disk_set(three.world, i, &(struct world_disk){.sync = {.min_ms = 1500, .max_ms = 1500}});
 
-    put(WRITER, "first", 2 * LARGE);
-    put(OTHER, "second", 2 * LARGE);
-    assert_int_equal(commit(WRITER), 0);
-    assert_int_equal(commit(OTHER), REPLICA_E_QUOTA);
+    put(0, "first", 2 * LARGE);
+    put(WRITER, "second", 2 * LARGE);
+    assert_int_equal(commit_after_voter(), REPLICA_E_QUOTA);
 
     /* Space that a commit has freed is there for the next one. */
-    remove_file(WRITER, "first");
-    assert_int_equal(commit(WRITER), 0);
-    assert_int_equal(commit(OTHER), 0);
+    world_run_for(three.world, 5000);
+    remove_file(0, "first");
+    assert_int_equal(commit_after_voter(), 0);
     end();
 }
 

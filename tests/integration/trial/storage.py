@@ -1,6 +1,7 @@
 """Draws how a job runs out of space: its volume reaches its quota, or another team's volume fills the storage nodes.
 
 The job must be told, and an operator gets it going with the commands that Remora names. No checkpoint is lost meanwhile."""
+import errno
 import random
 import re
 
@@ -34,7 +35,7 @@ class Storage:
         self.operator = draw.choice(self.storage_nodes)
 
     def run(self) -> None:
-        scene = self.draw.choice([self.fill_storage_nodes])
+        scene = self.draw.choice([self.fill_storage_nodes, self.fill_storage_nodes, self.write_beyond_quota, self.lower_quota])
         self.fleet.story.tell("trial", scene.__name__.replace("_", " "))
         scene()
         Oracle(self.fleet).check_all(self.ledger)
@@ -48,6 +49,46 @@ class Storage:
         job.call("open", save.path, SAVE_FLAGS)
         self.ledger.saves.append(save)
         return job, save
+
+    # Quotas
+
+    def raise_quota(self, error: str) -> None:
+        self.operator.run(find_command(error, "remora volume set").replace("SIZE", f"{2 * CHECKPOINT_MIB}M"))
+
+    def write_beyond_quota(self) -> None:
+        """A write has only an errno, so the user asks why by putting the same file."""
+        self.operator.run(f"remora volume create {self.ledger.volume} --quota {CHECKPOINT_MIB // 2}M")
+        job = Job(self.draw, self.ledger, self.machine, RUN_AUTO)
+        assert job.start(), "the job does not start"
+        job.save("small.pt")
+
+        large = self.draw.randbytes(CHECKPOINT_MIB * MIB)
+        job.call("open", "large.bin", SAVE_FLAGS)
+        assert job.attempt("write", "large.bin", large)[0] == errno.EDQUOT, "a write beyond the quota does not fail"
+        job.call("remove", "large.bin")
+        job.call("close", "large.bin")
+        job.succeed()
+
+        (self.fleet.shared / "large.bin").write_bytes(large)
+        refused = self.machine.attempt(f"remora put {self.ledger.volume} {SHARED}/large.bin /large.bin")
+        assert refused.code == NO_SPACE, "a put beyond the quota does not fail"
+        self.raise_quota(refused.output)
+
+        retry, save = self.start_job()
+        retry.finish_save(save)
+        retry.succeed()
+
+    def lower_quota(self) -> None:
+        """The writes have returned, so only the commit can be refused, and it must keep them."""
+        self.operator.run(f"remora volume create {self.ledger.volume} --quota {2 * CHECKPOINT_MIB}M")
+        job, save = self.start_job()
+        job.write_more(save, len(save.data))
+        self.operator.run(f"remora volume set {self.ledger.volume} --quota {CHECKPOINT_MIB // 2}M")
+
+        job.finish_save(save)
+        job.call("exit")
+        assert job.wait() == NO_SPACE, "the job does not learn that its volume is over the quota"
+        self.raise_quota(job.said())
 
     # Full storage nodes
 

@@ -5,7 +5,7 @@
     fleet       the machines of one cluster
     program     the user's program, which runs on a machine
     job         that program under a launcher, with its volume
-    ledger      every write that has returned
+    ledger      every write and removal that has returned
     oracle      compares a ledger with what another node reads
     training    draws what jobs do, and how they end
     operations  draws what happens to machines

@@ -172,6 +172,9 @@ class Job:
         save = self.new_save(path)
         self.call("open", path, SAVE_FLAGS)
         self.ledger.saves.append(save)
+        for removal in self.ledger.removals_by(self.writer):
+            removal.precedes_save = True
+
         self.write_more(save, len(save.data) // 2)
         return save
 
@@ -183,6 +186,8 @@ class Job:
         self.write_more(save, len(save.data) - save.written)
         self.call("close", save.path)
         save.is_finished = True
+        for removal in self.ledger.removals_by(self.writer):
+            removal.finished_later.append(save)
 
         if save.path.endswith(".tmp"):
             self.call("rename", save.path, save.path.removesuffix(".tmp"))
@@ -193,9 +198,10 @@ class Job:
         """A path that ends with .tmp is renamed when it is complete."""
         return self.finish_save(self.begin_save(path))
 
-    def remove(self, old: Save, successor: Save) -> None:
+    def remove(self, old: Save) -> Removal:
         self.call("remove", old.path)
-        self.ledger.removals.append(Removal(old.path, successor))
+        self.ledger.removals.append(Removal(self.writer, old.path))
+        return self.ledger.removals[-1]
 
     def open_log(self, path: str, flags: int) -> Log:
         self.call("open", path, flags)

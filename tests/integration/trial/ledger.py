@@ -1,4 +1,4 @@
-"""Every write to one volume that has returned. The ledger records, and the oracle judges."""
+"""Every write and removal in one volume that has returned. The ledger records, and the oracle judges."""
 import dataclasses
 
 from .machine import Machine
@@ -37,10 +37,12 @@ class Log:
 
 @dataclasses.dataclass
 class Removal:
-    """A rotation has removed an old checkpoint while it was saving `successor`."""
+    """The removal of a checkpoint. The trial never uses its path again."""
 
+    writer: Writer
     path: str
-    successor: Save
+    finished_later: list[Save] = dataclasses.field(default_factory=list)  # by the same job
+    precedes_save: bool = False  # The job has begun a save since.
 
 
 @dataclasses.dataclass
@@ -53,9 +55,15 @@ class Ledger:
     # A job went on elsewhere before the first machine had published its files. They may all end in lost+found.
     was_overtaken: bool = False
 
+    # A machine went off with changes that it had not published. Their removals may be undone.
+    has_lost_power: bool = False
+
     def versions(self, path: str) -> list[Save]:
         """Returns the finished versions of a path, oldest first."""
         return [save for save in self.saves if save.path == path and save.is_finished]
+
+    def removals_by(self, writer: Writer) -> list[Removal]:
+        return [removal for removal in self.removals if removal.writer is writer]
 
     def writers(self) -> list[Writer]:
         return [entry.writer for entry in (*self.saves, *self.logs)]

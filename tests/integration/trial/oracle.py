@@ -1,11 +1,13 @@
 """Compares a ledger with what another node reads. It knows these promises, and nothing of how Remora keeps them:
 
-1. A file that is being saved is held. No commit has a torn or half-written checkpoint, and a removal does not
-   overtake a save. A finished checkpoint waits for no other file.
+1. A file that is being saved is held. No commit has a torn or half-written checkpoint. A finished checkpoint
+   waits for no other file.
 2. A log is not held.
 3. A save that its writer does not end never replaces newer work, and ends in lost+found.
 4. Another node reads every write that has returned, or a later version. Where Remora has not promised to publish
-   it, the user may instead be told, by an exit code or by `remora status`."""
+   it, the user may instead be told, by an exit code or by `remora status`.
+5. The same holds for a removal, unless only an unfinished save follows it, or its machine has lost power. Another
+   node never has a removed checkpoint together with one that was finished later."""
 import re
 import time
 from collections.abc import Callable, Iterator
@@ -13,7 +15,7 @@ from collections.abc import Callable, Iterator
 import remora
 
 from .fleet import Fleet
-from .ledger import Ledger, Log, Save, Writer
+from .ledger import Ledger, Log, Removal, Save, Writer
 from .machine import Machine
 
 # That is 45 background intervals. A longer deadline would overlook a checkpoint that waits for a minute.
@@ -95,15 +97,20 @@ def find_missing_unfinished(ledger: Ledger, files: Files) -> Iterator[str]:
             yield f"{save.written} bytes of an unfinished {save.path} are not in lost+found"
 
 
-def find_wrong_removals(ledger: Ledger, files: Files) -> Iterator[str]:
+def find_missing_removals(ledger: Ledger, files: Files) -> Iterator[str]:
     for removal in ledger.removals:
-        successor = removal.successor
-        has_successor = files.get(successor.path) == successor.data
-
-        if removal.path in files and has_successor:
+        waits_for_save = removal.precedes_save and not removal.finished_later
+        if removal.path not in files or waits_for_save or ledger.has_lost_power:
+            continue
+        if not is_told(ledger, removal.writer):
             yield f"{removal.path} was removed, but another node still has it"
-        elif removal.path not in files and not has_successor:
-            yield f"the removal of {removal.path} has overtaken the save of {successor.path}"
+
+
+def find_mixed(ledger: Ledger, files: Files) -> Iterator[str]:
+    for removal in ledger.removals:
+        for save in removal.finished_later:
+            if removal.path in files and files.get(save.path) == save.data and not ledger.has_lost_power:
+                yield f"another node has both {save.path} and {removal.path}, which was removed before"
 
 
 def checkpoint_paths(ledger: Ledger) -> set[str]:
@@ -131,7 +138,7 @@ class Oracle:
         self.fleet = fleet
 
     def _wait(self, reader: Machine, ledger: Ledger, find: Callable[[Files], list[str]]) -> None:
-        """Waits until `find` sees no fault. A torn file ends the wait at once, because nothing can undo it."""
+        """Waits until `find` sees no fault. A torn file or a mixed state ends the wait at once, because a reader may have used it."""
         faults: list[str] = []
 
         def is_decided() -> bool:
@@ -142,8 +149,9 @@ class Oracle:
                 faults[:] = [f"{reader.name} cannot read the volume: {error}"]
                 return False
 
-            faults[:] = find(files)
-            return not faults or not all(is_whole(ledger, files[path]) for path in files.keys() & checkpoint_paths(ledger))
+            mixed = list(find_mixed(ledger, files))
+            faults[:] = mixed or find(files)
+            return not faults or bool(mixed) or not all(is_whole(ledger, files[path]) for path in files.keys() & checkpoint_paths(ledger))
 
         remora.wait_for(lambda: f"in {ledger.volume}: " + "; ".join(faults), is_decided, ARRIVAL_S)
         faults[:0] = find_torn(reader, ledger)
@@ -156,6 +164,14 @@ class Oracle:
 
         fault = f"{entry.path} with {len(entry.data)} bytes does not arrive while its job runs"
         self._wait(reader, ledger, lambda files: [] if files.get(entry.path) == entry.data else [fault])
+
+    def check_removal(self, ledger: Ledger, removal: Removal) -> None:
+        """The removal reaches another node while its job goes on, whatever that job has opened earlier."""
+        reader = self.fleet.others(removal.writer.machine)[0]
+        self.fleet.story.tell(reader.name, f"waits for the removal of {removal.path}")
+
+        fault = f"the removal of {removal.path} does not arrive while its job runs"
+        self._wait(reader, ledger, lambda files: [fault] if removal.path in files else [])
 
     def check_published(self, ledger: Ledger, machine: Machine) -> None:
         """What a retry needs has left this machine. Its unfinished saves may still be stored there."""
@@ -170,5 +186,5 @@ class Oracle:
         reader = min(self.fleet.members, key=writers.count)
         self.fleet.story.tell(reader.name, f"compares {ledger.volume} with the ledger")
 
-        finders = find_missing_checkpoints, find_missing_logs, find_missing_unfinished, find_wrong_removals
+        finders = find_missing_checkpoints, find_missing_logs, find_missing_unfinished, find_missing_removals
         self._wait(reader, ledger, lambda files: [fault for find in finders for fault in find(ledger, files)])

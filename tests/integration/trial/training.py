@@ -98,14 +98,19 @@ class Training:
         self.job.finish_save(slow)
 
     def begin_rotation(self) -> Save:
-        """Removes the previous checkpoint in the middle of saving the next."""
+        """Removes the previous checkpoint before it saves the next, or in the middle of that save."""
         old = self.job.save(f"step-{len(self.ledger.saves)}.pt")
         self.check_arrival(old)
-        new = self.job.begin_save(f"step-{len(self.ledger.saves)}.pt")
+        path = f"step-{len(self.ledger.saves)}.pt"
 
-        # A shared mount commits a removal at once, and in a job that publishes nothing, no removal can overtake.
-        if self.job.mode not in (RUN_SHARED, RUN_DEFAULT):
-            self.job.remove(old, new)
+        if self.draw.random() < 0.5:
+            self.job.remove(old)
+            return self.job.begin_save(path)
+
+        new = self.job.begin_save(path)
+        removal = self.job.remove(old)
+        if self.commits_by_itself and self.draw.random() < 0.5:
+            self.oracle.check_removal(self.ledger, removal)
         return new
 
     def rotate(self) -> None:
@@ -217,6 +222,7 @@ class Training:
         self.fleet.wait_until_redundant()
         self.begin_last_save()
         self.machine.power_off()
+        self.ledger.has_lost_power = True
         self.job.wait()
         self.come_back()
 

@@ -19,6 +19,8 @@ class File:
     fd: int
     inode: int
     in_thread: bool = False
+    is_written: bool = False
+    is_inherited: bool = False  # by a child that is still alive
 
 
 class Program:
@@ -59,6 +61,7 @@ class Program:
 
     def write(self, file, data):
         self._call(f"write {len(data)} bytes to {file.name}", "write", file.fd, data, in_thread=file.in_thread)
+        file.is_written = True
         self.history.record(Step.OTHER)
 
     def fsync(self, file):
@@ -71,8 +74,13 @@ class Program:
     def close(self, file):
         self._call(f"close {file.name}", "close", file.fd, in_thread=file.in_thread)
         self.files.remove(file)
-        self._declare_complete(file.inode)
-        self.history.declare(file.inode, began=None, may_lag=False)
+
+        # These are the calls of a program that has opened a file for its child, whose save is still to come.
+        if file.is_inherited and not file.is_written and self.history.role(file.inode).is_unfinished:
+            self.history.declare(file.inode, was_meant=True)
+        else:
+            self._declare_complete(file.inode)
+            self.history.declare(file.inode, began=None, may_lag=False)
         self.history.record(Step.CHANGE)
 
     def close_duplicate(self, file):
@@ -170,6 +178,8 @@ class Program:
     def fork(self):
         pids = self._call("fork a child", "fork")
         self.children += [puppet.place.watch(pid) for puppet, pid in zip(self.puppets, pids)]
+        for file in self.files:
+            file.is_inherited = True
         self.history.record(Step.OTHER)
 
     def kill_children(self):
@@ -178,6 +188,8 @@ class Program:
             child.signal(signal.SIGKILL)
             child.wait()
         self.children = []
+        for file in self.files:
+            file.is_inherited = False
         self.history.record(Step.OTHER)
 
     def exit(self):

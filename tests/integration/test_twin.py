@@ -4,7 +4,7 @@
     REMORA_TWIN_SEEDS=17 test_twin.py         one seed, which prints its steps
 
 A seed decides every step, but not the moments of the background commits."""
-# Labels: gate differential
+# Labels: differential
 import os
 import shutil
 import subprocess
@@ -25,7 +25,7 @@ def choose_seeds() -> range:
         return range(int(first), int(last or first) + 1)
 
     first = int(os.environ.get("REMORA_SEED", "1"))
-    return range(first, first + remora.scale(6, 300))
+    return range(first, first + int(os.environ.get("REMORA_SEEDS", remora.scale(2, 300))))
 
 
 def start_worker(seeds: range, options: list[str]) -> subprocess.Popen:

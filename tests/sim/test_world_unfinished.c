@@ -207,6 +207,20 @@ static void crash_writer(void)
     replica_view_leftover_mark(view_of(WRITER), false);
 }
 
+static void a_group_commit_fails_if_a_writer_has_ended_with_its_node(void **state)
+{
+    (void)state;
+    begin(0 /* manual */);
+    assert_int_equal(world_tag_enable_shared(three.world, WRITER, "models"),
+                     0); /* and group commits with them */
+    begin_rewrite("half");
+    crash_writer();
+
+    assert_int_equal(commit_group(), REPLICA_E_REFUSED);
+    test_see(&three, READER, "run/model", "good");
+    end();
+}
+
 static void only_the_unfinished_file_of_a_crashed_node_is_set_aside(void **state)
 {
     static const uint32_t FLAGS[] = {REPLICA_VIEW_AUTO, REPLICA_VIEW_AUTO | REPLICA_VIEW_SHARED};
@@ -289,6 +303,7 @@ int main(void)
         cmocka_unit_test(a_removal_waits_for_the_save),
         cmocka_unit_test(the_publication_of_a_shared_view_leaves_a_save_out),
         cmocka_unit_test(a_group_commit_fails_if_a_writer_was_killed),
+        cmocka_unit_test(a_group_commit_fails_if_a_writer_has_ended_with_its_node),
         cmocka_unit_test(only_the_unfinished_file_of_a_crashed_node_is_set_aside),
         cmocka_unit_test(a_closed_file_of_a_crashed_node_is_published),
         cmocka_unit_test(an_explicit_commit_takes_an_abandoned_file),

@@ -46,8 +46,8 @@ struct replica_save {
     bool is_binary : 1;     /* A write was not. */
     bool has_line : 1;      /* A write has ended a line. */
     bool may_be_closed : 1; /* The writer has closed a descriptor, and has not written since. */
-    bool
-        follows_removals : 1; /* The caller sets this when the save begins, and clears it when it tells the view. */
+    bool follows_removals : 1; /* replica_view_removals_begin_save; the caller sets it. */
+    bool has_asked : 1;        /* The caller has called replica_view_removals_await, and sets this. */
     bool is_awaited : 1;    /* Removals wait for the save, or did. */
     bool is_torn : 1;       /* REPLICA_VIEW_MARK_TORN */
     bool has_finished : 1;  /* A change is finished. The caller clears this, and releases the removals. */

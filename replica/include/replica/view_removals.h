@@ -21,7 +21,7 @@
 /* A save begins. Returns whether it follows trailing removals. */
 bool replica_view_removals_begin_save(struct replica_view *view, struct replica_path path,
                                       struct replica_kv_batch *log);
-/* Whether that is still so. */
+/* Whether they are still trailing, and would wait for that save. */
 bool replica_view_removals_are_before(const struct replica_view *view, struct replica_path path);
 /* That save replaces a file, or has got its first data. Returns whether removals wait for it. */
 bool replica_view_removals_await(struct replica_view *view, struct replica_path path,

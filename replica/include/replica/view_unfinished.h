@@ -87,6 +87,10 @@ void replica_view_unfinished_set_hook(struct replica_views *views, struct replic
 int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commit_cause cause,
                                    const struct replica_id *commit, uint64_t time_ms,
                                    struct replica_kv_batch *log);
+/* For a commit that does not call that. Abandons the files whose writers have ended with their mount, and then adds
+ * the paths of all abandoned files. Errors: also LIMIT. */
+int replica_view_unfinished_list_killed(struct replica_view *view, struct replica_kv_batch *log,
+                                        struct replica_path_set *paths);
 /* Whether the last replica_view_unfinished_freeze has taken an abandoned file. This node may not know of newer
  * work yet, so the commit needs a condition. */
 bool replica_view_unfinished_needs_condition(const struct replica_view *view);

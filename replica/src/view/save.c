@@ -79,7 +79,7 @@ static bool is_new_text(const struct replica_save *save)
 /* The file is still as it was before any removal that is trailing now, as a buffered log or a lock file is. */
 static bool is_only_created(const struct replica_save *save)
 {
-    return save->end == 0 && !save->follows_removals && !save->is_awaited;
+    return save->end == 0 && !save->follows_removals;
 }
 
 /* Events */
@@ -272,7 +272,7 @@ enum replica_view_mark replica_save_mark(const struct replica_save *save)
 bool replica_save_delays_removals(const struct replica_save *save)
 {
     const bool has_data = save->replaces || save->end > 0 || REPLICA_MUTANT(REMOVALS_AWAIT_EMPTY_FILE);
-    return save->follows_removals && save->state != REPLICA_SAVE_IN_PLACE && has_data;
+    return save->follows_removals && !save->has_asked && save->state != REPLICA_SAVE_IN_PLACE && has_data;
 }
 
 int replica_save_add_writer(struct replica_save *save, struct replica_path path,

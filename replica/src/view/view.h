@@ -95,7 +95,7 @@ struct view_removals {
     struct replica_path_set later;     /* the saves that began after them */
     struct replica_path_set saves;     /* those of these for which they wait */
     struct replica_path_set directory; /* the deepest one that was made since, if any; whole */
-    bool are_trailing, is_saved;
+    bool are_trailing, is_stored;
 };
 
 /* The number of names in a directory or in the whole volume, with what is applied up to `seq`. */

@@ -101,6 +101,23 @@ static int exchange_whole(struct replica_view *view, const struct side *a, const
     return rv != 0 ? rv : give(view, b, a, log);
 }
 
+/* The first file would overwrite the mark of the second, unless that is in an earlier generation. */
+static int exchange_files(struct replica_view *view, const struct side *a, const struct side *b,
+                          struct replica_kv_batch *log)
+{
+    bool is_unfinished;
+
+    const int rv = view_unfinished_is_at(view, b->full, &is_unfinished);
+    if (rv != 0)
+        return rv;
+
+    if (is_unfinished) {
+        view_part_begin_generation(view);
+        view_save(view, log);
+    }
+    return exchange_whole(view, a, b, log);
+}
+
 static int exchange(struct replica_view *view, const struct side *a, const struct side *b, size_t max,
                     struct replica_kv_batch *log)
 {
@@ -110,7 +127,7 @@ static int exchange(struct replica_view *view, const struct side *a, const struc
     if (is_directory(b) && !is_directory(a))
         return exchange(view, b, a, max, log);
     if (!is_directory(a))
-        return exchange_whole(view, a, b, log);
+        return exchange_files(view, a, b, log);
     rv = view_stage_is_too_large(view, a->full, max, &whole);
     if (rv == 0 && !whole && is_directory(b))
         rv = view_stage_is_too_large(view, b->full, max, &whole);

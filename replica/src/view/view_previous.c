@@ -64,7 +64,8 @@ static int find_beneath(struct replica_view *view, const struct replica_target_n
 
         if (log != NULL) {
             view_record_delete(view, name, ret_record, log);
-            view->info.dirty -= view->info.dirty > 0; /* The number may be an estimate. */
+            if (view->info.dirty > 0) /* The number may be an estimate. */
+                view->info.dirty--;
         }
     }
 
@@ -176,6 +177,29 @@ static int find_previous(struct replica_view *view, const struct replica_target_
     view_record_close(&beneath);
     if (rv == 0 && (version->tombstone || version->entry.kind != REPLICA_KIND_FILE))
         return REPLICA_E_NOTFOUND;
+    return rv;
+}
+
+int view_previous_find_object(const struct view_change *change, struct replica_id *ret_object)
+{
+    struct replica_view *view = change->view;
+    const struct replica_map map = view_map(view);
+    struct replica_version version = {0};
+    struct view_record beneath = {0};
+
+    int rv = find_beneath(view, &change->name, &change->newest, NULL, &beneath);
+    if (rv == 0)
+        take_record(&beneath, view, &version);
+    else if (rv == REPLICA_E_NOTFOUND)
+        rv = replica_map_get(&map, &change->name, view->info.options.snapshot, &version);
+
+    if (rv == 0 && (version.tombstone || version.entry.kind != REPLICA_KIND_LINK))
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        *ret_object = version.entry.object;
+
+    view_record_close(&beneath);
+    replica_version_close(&version);
     return rv;
 }
 
@@ -346,7 +370,7 @@ static int split_moved(struct replica_view *view, struct moved_file *file, struc
         view_save(view, log);
     }
 
-    /* It is a write like one that follows the change, but is undone together with the change. */
+    /* As a write, the record stays out of the commit. Its generation is tentative, so an undo still removes it. */
     if (is_tentative) {
         view->tentative.has_unfinished = true;
         record->write_since = view->info.options.snapshot + 1;

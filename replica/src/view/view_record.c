@@ -414,7 +414,6 @@ static void copy_mark(const struct view_record *from, struct view_record *to)
     to->is_torn = from->is_torn;
 }
 
-/* The second half of an exchange finds the first one's file at its source. */
 static bool has_data_of(const struct view_record *record, const struct replica_entry *entry)
 {
     const struct replica_blob *blob = &record->entry.blob;
@@ -437,6 +436,14 @@ static int inherit_mark(struct replica_view *view, const struct record_change *c
     const struct replica_target_name from = view_name_of(change->from);
     struct view_record source = {0};
     int rv = view_record_find(view, &from, &source);
+
+    /* The second half of an exchange finds the first one's file at its source, and its own beneath that. */
+    if (rv == 0 && !source.derived && !has_data_of(&source, change->entry)) {
+        struct map_key overlay;
+        view_record_key(view, &from, &overlay);
+        rv = view_record_newest(view, &overlay, view->dirty_low - 1, source.generation - 1, &source);
+    }
+
     if (rv == 0 && view_unfinished_is_marked(view, &source) && has_data_of(&source, change->entry)) {
         copy_mark(&source, record);
         rv = view_previous_note_move(view, &from, &source, change->name, record->generation);

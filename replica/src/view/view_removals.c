@@ -11,8 +11,9 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Release 0.6 wrote this number into the removals that were waiting for an abandoned file. */
-#define FIRST_ROUND 2
+/* Release 0.6 wrote the first into the removals that were waiting for an abandoned file. */
+#define ROUND_OF_0_6 2
+#define FIRST_ROUND  3
 
 /* The record is written again for each save. The first of many ranks' files protect the removals as well. */
 #define SAVES_MAX 32
@@ -48,7 +49,7 @@ static void code_round(struct replica_codec *c, struct stored_round *stored)
     replica_codec_end(c);
 }
 
-static void save_round(struct replica_view *view, struct replica_kv_batch *log)
+static void store_round(struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct removals_key key = removals_key_of(view);
     struct replica_buffer later = {0}, saves = {0};
@@ -66,7 +67,7 @@ static void save_round(struct replica_view *view, struct replica_kv_batch *log)
     else
         REPLICA_RECORD_PUT(log, &key, sizeof key, code_round, &stored);
 
-    view->removals.is_saved = true;
+    view->removals.is_stored = true;
     replica_buffer_close(&later);
     replica_buffer_close(&saves);
 }
@@ -84,12 +85,12 @@ static int read_round(struct view_removals *removals, const struct replica_buffe
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
     if (removals->later.n > 0 && !stored.are_trailing)
         return REPLICA_E_CORRUPT;
-    if (stored.round < FIRST_ROUND || removals->later.n > SAVES_MAX || removals->saves.n > SAVES_MAX)
+    if (stored.round < ROUND_OF_0_6 || removals->later.n > SAVES_MAX || removals->saves.n > SAVES_MAX)
         return REPLICA_E_CORRUPT;
 
     removals->round = stored.round;
     removals->are_trailing = stored.are_trailing;
-    removals->is_saved = true;
+    removals->is_stored = true;
     return 0;
 }
 
@@ -113,6 +114,7 @@ int view_removals_load(struct replica_view *view)
         return 0;
 
     /* Release 0.6 did not record for which file its removals were waiting. The root stands for any. */
+    view->removals.round = ROUND_OF_0_6;
     view->removals.are_trailing = true;
     return replica_path_set_add(&view->removals.saves, (struct replica_path){"", 0});
 }
@@ -121,7 +123,7 @@ void view_removals_forget(const struct replica_view *view, struct replica_kv_bat
 {
     const struct removals_key key = removals_key_of(view);
 
-    if (view->removals.is_saved)
+    if (view->removals.is_stored)
         replica_kv_batch_delete(log, &key, sizeof key);
 }
 
@@ -142,10 +144,10 @@ void replica_view_removals_release(struct replica_view *view, struct replica_kv_
 
     view_removals_close(view);
     *removals = (struct view_removals){.round = removals->round + 1};
-    save_round(view, log);
+    store_round(view, log);
 }
 
-/* Removals are trailing from here on, and the saves that have begun by now are no later ones. */
+/* Removals are trailing from here on. They do not wait for the saves that have begun by now. */
 static void forget_saves(struct replica_view *view, struct replica_kv_batch *log)
 {
     struct view_removals *removals = &view->removals;
@@ -157,7 +159,7 @@ static void forget_saves(struct replica_view *view, struct replica_kv_batch *log
         replica_path_set_close(&removals->saves);
     }
     if (is_record_outdated)
-        save_round(view, log);
+        store_round(view, log);
 }
 
 /* A directory is no change if it turns out to be that of the next save. So it narrows which saves count. */
@@ -183,7 +185,7 @@ static void note_directory(struct replica_view *view, struct replica_path full, 
 static bool can_wait(const struct replica_view *view, const struct replica_target_name *name,
                      const struct view_record *beneath)
 {
-    /* They never got the version that the file had then. */
+    /* The file's last change is uncommitted, and the removal overwrites it. */
     if (beneath != NULL && beneath->generation >= view->dirty_low)
         return false;
 
@@ -231,24 +233,26 @@ void view_removals_note(struct replica_view *view, enum view_removals_event even
     }
 }
 
+static bool may_await(const struct replica_view *view, struct replica_path path)
+{
+    const struct view_removals *removals = &view->removals;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path full;
+
+    if (removals->later.n == SAVES_MAX || replica_path_join(view->info.options.sub, path, text, &full) != 0)
+        return false;
+    return removals->directory.n == 0 || replica_path_set_covers(&removals->directory, 1, full);
+}
+
 /* Without memory, or beyond the limit, the removals are published as on a local disk. */
 bool replica_view_removals_begin_save(struct replica_view *view, struct replica_path path,
                                       struct replica_kv_batch *log)
 {
-    struct view_removals *removals = &view->removals;
-    char text[REPLICA_PATH_MAX + 1];
-    struct replica_path full;
-
-    if (!removals->are_trailing || removals->later.n == SAVES_MAX)
-        return false;
-    if (replica_path_join(view->info.options.sub, path, text, &full) != 0)
-        return false;
-    if (removals->directory.n > 0 && !replica_path_set_covers(&removals->directory, 1, full))
-        return false;
-    if (replica_path_set_add(&removals->later, path) != 0)
+    if (!view->removals.are_trailing)
         return false;
 
-    save_round(view, log);
+    if (may_await(view, path) && replica_path_set_add(&view->removals.later, path) == 0)
+        store_round(view, log);
     return true;
 }
 
@@ -265,7 +269,7 @@ bool replica_view_removals_await(struct replica_view *view, struct replica_path 
         return false;
 
     assert(view->removals.are_trailing);
-    save_round(view, log);
+    store_round(view, log);
     return true;
 }
 

@@ -320,7 +320,8 @@ static int find_held(struct replica_view *view, const struct replica_view_select
 int replica_view_select(struct replica_view *view, const struct replica_view_selection *selection,
                         struct replica_kv_batch *log)
 {
-    const uint64_t high = view->generation - view->tentative.has_unfinished;
+    /* The unfinished files that a rename has moved have the newest generation to themselves. */
+    const uint64_t high = view->tentative.has_unfinished ? view->generation - 1 : view->generation;
     struct replica_view_writers writers = {0};
     assert(view->info.options.flags & REPLICA_VIEW_SHARED);
     assert(view->info.commit == REPLICA_COMMIT_NONE);

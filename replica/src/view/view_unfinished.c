@@ -275,6 +275,17 @@ static int each_unfinished(struct replica_view *view, visit_unfinished_fn visit,
     return replica_scan_end(&scan);
 }
 
+int view_unfinished_is_at(struct replica_view *view, struct replica_path full, bool *ret_is)
+{
+    const struct replica_target_name name = view_name_of(full);
+    struct view_record record = {0};
+
+    const int rv = view_record_find(view, &name, &record);
+    *ret_is = rv == 0 && view_unfinished_is_marked(view, &record);
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 struct search {
     struct replica_path directory;
     bool is_found;
@@ -614,6 +625,19 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
     }
 
     return REPLICA_E_NOTFOUND; /* So many open files cannot be told apart. */
+}
+
+int replica_view_unfinished_list_killed(struct replica_view *view, struct replica_kv_batch *log,
+                                        struct replica_path_set *paths)
+{
+    struct replica_view_writers writers = {0};
+
+    int rv = view_unfinished_find_writers(view, REPLICA_COMMIT_TIMER, log, &writers);
+    if (rv == 0 && (!writers.are_alive || replica_view_leftover_exists(view)))
+        rv = abandon_unclaimed(view, &writers, log);
+    replica_path_set_close(&writers.files);
+
+    return rv != 0 ? rv : replica_view_unfinished_list_abandoned(view, paths);
 }
 
 bool replica_view_unfinished_needs_condition(const struct replica_view *view)

@@ -18,6 +18,8 @@ int view_unfinished_find_target(struct replica_view *view, struct replica_path p
 /* The reverse. The path points into `name` or `text`. Errors: also NOTFOUND. */
 int view_unfinished_find_path(struct replica_view *view, const struct replica_target_name *name,
                               char text[REPLICA_PATH_MAX + 1], struct replica_path *ret_path);
+/* Whether the file at a whole path has a mark. */
+int view_unfinished_is_at(struct replica_view *view, struct replica_path full, bool *ret_is);
 /* Whether an unfinished or abandoned file lies below a directory (whole). */
 int view_unfinished_is_below(struct replica_view *view, struct replica_path directory, bool *ret_is);
 
@@ -54,6 +56,8 @@ int view_abandoned_set_aside(struct replica_view *view, const struct replica_pat
 /* Whether the next commit can show nothing in the file's place, and whether it would show an uncommitted version. */
 int view_previous_is_missing(const struct view_change *change, bool *ret_is);
 int view_previous_is_uncommitted(const struct view_change *change, bool *ret_is);
+/* The object that the name was a link of. Errors: also NOTFOUND. */
+int view_previous_find_object(const struct view_change *change, struct replica_id *ret_object);
 /* Moves the change into the newest generation, which must have been begun for that. The previous version stays. */
 int view_previous_leave_out(struct view_change *change);
 /* Forgets such a change, so that the view shows the previous version. */

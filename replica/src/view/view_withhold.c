@@ -16,6 +16,7 @@ struct pass {
     uint64_t high;                /* the last generation that the commit takes */
     struct replica_kv_batch *log; /* NULL while it counts */
     uint64_t records_n;
+    size_t objects_n; /* among those */
 };
 
 /* Reads the dirty records of a target. Errors: NOTFOUND (it has none). The caller closes the change in any
@@ -43,6 +44,8 @@ static void close_change(struct view_change *change)
 static int withhold_change(struct pass *pass, struct view_change *change)
 {
     pass->records_n++;
+    if (change->name.target == REPLICA_TARGET_OBJECT)
+        pass->objects_n++;
     return pass->log == NULL ? 0 : view_previous_leave_out(change);
 }
 
@@ -85,6 +88,22 @@ static int withhold_links(struct pass *pass, const struct view_change *change)
     return rv;
 }
 
+/* The file replaces the last name of a link object. Other nodes keep that name, so they must keep its object. */
+static int withhold_ended_object(struct pass *pass, const struct view_change *change)
+{
+    struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT};
+    struct view_change object = {0};
+
+    int rv = view_previous_find_object(change, &name.object);
+    if (rv == 0)
+        rv = open_change(pass, &name, &object);
+    if (rv == 0 && object.newest.tombstone)
+        rv = withhold_change(pass, &object);
+
+    close_change(&object);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* A directory that was moved whole has taken the record along, so it has no place of its own to move from. Only
  * new text gets there, because a marked file makes its directory move name by name. */
 static int is_shown_as_written(const struct view_change *change, bool *ret_is)
@@ -112,6 +131,8 @@ static int withhold_file(struct pass *pass, struct replica_path path)
 
     if (rv == 0 && is_file && name.target == REPLICA_TARGET_OBJECT)
         rv = withhold_links(pass, &change);
+    else if (rv == 0 && is_file)
+        rv = withhold_ended_object(pass, &change);
     if (rv == 0 && is_file)
         rv = withhold_change(pass, &change);
 
@@ -146,7 +167,7 @@ int view_withhold_uncover_finished(struct replica_view *view, const struct repli
 
 static int run_pass(struct pass *pass)
 {
-    pass->records_n = 0;
+    pass->records_n = pass->objects_n = 0;
 
     for (size_t i = 0; i < pass->files->n; i++) {
         const int rv = withhold_file(pass, replica_path_set_at(pass->files, i));
@@ -210,7 +231,8 @@ int view_withhold_freeze(struct replica_view *view, const struct replica_path_se
     if (rv != 0)
         return rv;
 
-    if (view->info.dirty <= pass.records_n)
+    /* The count may have an object twice, under two of its names. The move then finds out what is left. */
+    if (view->info.dirty <= pass.records_n && pass.objects_n < 2)
         return REPLICA_E_NOTFOUND;
     return move_and_freeze(&pass, commit, time_ms, log);
 }

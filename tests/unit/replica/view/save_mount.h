@@ -45,7 +45,7 @@ static void mount_mark(size_t i)
     replica_save_check_invariants(save);
     if (replica_save_delays_removals(save)) {
         save->is_awaited = replica_view_removals_await(mount.view, support_path(NAMES[i]), log);
-        save->follows_removals = false;
+        save->has_asked = true;
     }
     if (save->has_finished)
         replica_view_removals_release(mount.view, log);

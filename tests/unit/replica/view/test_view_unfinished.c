@@ -400,6 +400,35 @@ static void a_new_file_is_absent_under_all_its_names(void **state)
     assert_string_equal(published("run/ck-2"), "-");
 }
 
+static void the_last_name_of_a_link_object_keeps_it_while_it_is_replaced(void **state)
+{
+    assert_int_equal(link_at(*state, test.view, "run/model", "run/best"), 0);
+    assert_int_equal(remove_at(*state, test.view, "run/best"), 0);
+    assert_true(tick());
+
+    assert_int_equal(remove_at(*state, test.view, "run/model"), 0);
+    begin_rewrite("run/model");
+    assert_int_equal(put(*state, test.view, "run/log", "line"), 0);
+    assert_true(tick());
+    assert_string_equal(published("run/model"), "good*1");
+    finish("run/model", "save 1*1");
+}
+
+static void an_exchange_takes_the_mark_and_the_previous_version_along(void **state)
+{
+    begin_rewrite("run/model");
+    const int rv = replica_view_exchange(test.view, support_path("old/shard"), support_path("run/model"), 100,
+                                         &test.fixture->log);
+    assert_int_equal(done(*state, rv), 0);
+    test.open_file = "old/shard";
+    assert_int_equal(state_of("old/shard"), REPLICA_VIEW_FILE_UNFINISHED);
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "good*1");
+    assert_string_equal(published("run/model"), "previous*1");
+    finish("old/shard", "save 1*1");
+}
+
 /* The file was abandoned, and a program has opened it again. */
 static void an_explicit_commit_needs_no_condition_for_a_continued_file(void **state)
 {
@@ -491,6 +520,8 @@ int main(void)
         TEST_OF_VIEW(a_rewrite_in_a_directory_that_was_moved_whole_is_withheld),
         TEST_OF_VIEW(a_first_link_shows_the_previous_version_under_both_names),
         TEST_OF_VIEW(a_new_file_is_absent_under_all_its_names),
+        TEST_OF_VIEW(the_last_name_of_a_link_object_keeps_it_while_it_is_replaced),
+        TEST_OF_VIEW(an_exchange_takes_the_mark_and_the_previous_version_along),
         TEST_OF_VIEW(an_explicit_commit_needs_no_condition_for_a_continued_file),
         TEST_OF_VIEW(a_finished_save_survives_the_kill_of_the_next_one),
         TEST_OF_VIEW(only_the_last_finished_save_is_kept),

@@ -242,17 +242,21 @@ int quorum_group_member_prepared(struct gossip_quorum *quorum, struct commit *pa
 
 /* The ranks declare the files of living writers complete. Nobody can do that for a killed one, and a checkpoint
  * without its shard is of no use either. Errors: REFUSED, with a reason; CORRUPT, IO, NOMEM. */
-static int check_abandoned(struct replica_view *view, char *ret_reason, size_t size)
+static int check_abandoned(struct replica_view *view, struct replica_kv_batch *log, char *ret_reason,
+                           size_t size)
 {
     struct replica_path_set paths = {0};
 
-    int rv = REPLICA_MUTANT(GROUP_TAKES_ABANDONED) ? 0 : replica_view_unfinished_list_abandoned(view, &paths);
+    int rv =
+        REPLICA_MUTANT(GROUP_TAKES_ABANDONED) ? 0 : replica_view_unfinished_list_killed(view, log, &paths);
     if (paths.n > 0) {
         const struct replica_path path = replica_path_set_at(&paths, 0);
         snprintf(ret_reason, size,
                  "a program was killed while it saved %.*s; save that file again, or remove it",
                  (int)replica_min(path.size, size / 2), path.text);
         rv = REPLICA_E_REFUSED;
+    } else if (rv == REPLICA_E_LIMIT) {
+        rv = 0; /* Only living writers have so many files. */
     }
 
     replica_path_set_close(&paths);
@@ -275,7 +279,7 @@ static int begin_part(struct gossip_quorum *quorum, struct group_view *member, s
     gossip_random_id(&quorum->random, &part->id);
 
     char reason[sizeof member->failure.reason];
-    rv = check_abandoned(view, reason, sizeof reason);
+    rv = check_abandoned(view, &update->log, reason, sizeof reason);
     if (rv != 0)
         return rv == REPLICA_E_REFUSED ? quorum_writer_end_fail(quorum, part, rv, reason, update) : rv;
 

@@ -244,7 +244,8 @@ uint64_t mount_handles_note_truncation(struct node_mount *mount, const struct mo
     if (last == NULL)
         return 0;
 
-    /* The next node must tell it from the file's other handles. These keep the source while its record is replaced. */
+    /* The next node must tell it from the file's other handles. The journal cannot change a record, so the handle
+     * is closed and opened again there. That loses nothing while the file has another handle. */
     if (inode->writers > 1 && !last->opening.begins_save) {
         last->opening.begins_save = true;
         mount_journal_append(&mount->inodes.journal, RECORD_CLOSE, &last->id, sizeof last->id, NULL, 0);
@@ -259,6 +260,20 @@ static bool has_thread(const pid_t *threads, size_t n, pid_t thread)
         if (threads[i] == thread)
             return true;
     return false;
+}
+
+bool mount_handles_has_opener(struct node_mount *mount, pid_t thread)
+{
+    bool has = false;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    REPLICA_TABLE_EACH (const struct mount_handle, handle, &mount->handles, slot) {
+        has = !handle->is_directory && handle->opening.thread == thread;
+        if (has)
+            break;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return has;
 }
 
 size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max)

@@ -63,6 +63,8 @@ struct mount_opening mount_handles_opening(struct node_mount *mount, uint64_t id
  * handle that this thread has opened last for writing, or 0. `likely` is tried first. */
 uint64_t mount_handles_note_truncation(struct node_mount *mount, const struct mount_inode *inode,
                                        pid_t thread, uint64_t likely);
+/* Whether the thread has opened a file that is still open. */
+bool mount_handles_has_opener(struct node_mount *mount, pid_t thread);
 /* Lists the known threads that have opened files, each once. Returns their number, or `max` if there may be more. */
 size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max);
 /* position is taken. */

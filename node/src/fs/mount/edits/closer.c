@@ -84,19 +84,20 @@ bool mount_closer_is_opener(struct node_mount *mount, pid_t caller, pid_t opener
 bool mount_closer_has_files(struct node_mount *mount, pid_t caller)
 {
     pid_t openers[OPENERS_MAX];
+    if (caller == 0)
+        return false;
+
+    /* A database syncs in each transaction, and each question below may be one to the helper. */
+    if (mount_handles_has_opener(mount, caller))
+        return true;
+
     const size_t n = mount_handles_list_openers(mount, openers, OPENERS_MAX);
-
-    /* Each question may be one to the helper, so the usual answer comes first. */
-    for (size_t i = 0; i < n; i++)
-        if (openers[i] == caller)
-            return true;
-
     for (size_t i = 0; i < n; i++)
         if (mount_closer_is_opener(mount, caller, openers[i]))
             return true;
 
     /* In doubt, other programs' saves must stay unpublished. */
-    return n == OPENERS_MAX && caller != 0;
+    return n == OPENERS_MAX;
 }
 
 /* Copies of a descriptor */

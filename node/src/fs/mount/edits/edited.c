@@ -100,6 +100,11 @@ void mount_edited_tell(struct node_mount *mount, const struct replica_kv_batch *
     if (log != NULL && view != NULL) {
         (void)replica_view_reader_each_path(log, replica_view_info(view), add_path, &edited);
         mount_stale_find(mount, true);
+
+        /* The view leaves it to the mount to say when a draft is finished (replica/view_removals.h). */
+        pthread_mutex_lock(&mount->inodes.lock);
+        mount->saves.has_finished_change = true;
+        pthread_mutex_unlock(&mount->inodes.lock);
     }
     mount_cache_end_change(mount, &edited.numbers);
     replica_buffer_close(&edited.numbers);

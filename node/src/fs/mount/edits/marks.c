@@ -82,7 +82,7 @@ static void await_save(struct node_mount *mount, struct mount_inode *inode, stru
     pthread_mutex_lock(&mount->inodes.lock);
     const bool is_due = replica_save_delays_removals(save);
     if (is_due)
-        save->follows_removals = false;
+        save->has_asked = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 
     if (!is_due || inode->standing != MOUNT_LINKED ||
@@ -122,8 +122,8 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
     pthread_mutex_lock(&mount->inodes.lock);
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
 
-    /* Readers of the picture use a mark only to recognize an abandoned file (mount_saves_note_open). A new
-     * file that its writer has closed was not abandoned before, or it would count as a replacement. */
+    /* The mount's threads read marks only to find out whether a file that is opened was abandoned. A new file that
+     * its writer has closed cannot be, so they need no new picture for it. */
     if (mark != REPLICA_VIEW_MARK_NONE || !save->rules.may_be_closed || save->rules.replaces)
         *concerns_readers = true;
     pthread_mutex_unlock(&mount->inodes.lock);

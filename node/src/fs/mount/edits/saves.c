@@ -15,7 +15,9 @@
 #include <stdlib.h>
 
 #define ANY_HANDLE UINT64_MAX /* Several have written, or a mapping has. */
-#define FORK_MS    2          /* A file that was open for less than this has hardly seen a fork(2). */
+
+/* A save that was shorter than this is not worth a search at its close (may_defer_search). */
+#define BRIEF_SAVE_MS 2
 
 static struct mount_inode_save read_save(struct node_mount *mount, const struct mount_inode *inode)
 {
@@ -29,6 +31,15 @@ static void end_save(struct node_mount *mount, struct mount_inode *inode)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     replica_save_end(&inode->save.rules);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* The decision was made without the lock, for the save with that number. Another may have begun meanwhile. */
+static void end_judged_save(struct node_mount *mount, struct mount_inode *inode, uint32_t number)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (inode->save.number == number)
+        replica_save_end(&inode->save.rules);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -55,7 +66,7 @@ static bool follow_removals(struct replica_save *save, struct replica_view *view
         return false;
 
     save->is_awaited = replica_view_removals_await(view, path, log);
-    save->follows_removals = false;
+    save->has_asked = true;
     return save->is_awaited;
 }
 
@@ -365,8 +376,11 @@ void mount_saves_note_move(fuse_req_t req, const struct mount_inode *inode, cons
         const struct mount_inode_save save = read_save(mount, files.inodes[i]);
         if (save.rules.state != REPLICA_SAVE_HELD || !is_at_or_below(mount, files.inodes[i], moved))
             continue;
-        if (mount_closer_is_opener(mount, thread, save.thread))
-            mount_saves_note_fsync(mount, files.inodes[i]);
+        if (!mount_closer_is_opener(mount, thread, save.thread))
+            continue;
+
+        end_judged_save(mount, files.inodes[i], save.number);
+        mount_marks_update(mount, files.inodes[i], NULL);
     }
 
     mount_inodes_leave_writable(&mount->inodes, &files);
@@ -437,17 +451,18 @@ static enum mount_copy find_copy(struct node_mount *mount, const struct mount_in
 }
 
 /* Abandons the file if the closer is its killed writer, and returns whether it was. */
-static bool note_kill(struct node_mount *mount, struct mount_inode *inode, struct mountd_closer closer)
+static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint32_t number,
+                      struct mountd_closer closer)
 {
     struct replica_save *save = &inode->save.rules;
     if (closer.fate != MOUNTD_CLOSER_KILLED && closer.fate != MOUNTD_CLOSER_CRASHED)
         return false;
 
-    /* The thread that has opened the file may be gone. In doubt, the file must not be
-     * published. But a writer that has closed it cannot be the one that is closing it again. */
+    /* The opening thread may have exited, and the closer is unknown then. It counts as the writer, so that no
+     * partial file is published, unless the writer has closed the file already. */
     pthread_mutex_lock(&mount->inodes.lock);
     const bool is_writer = closer.identity == MOUNTD_CLOSER_OPENER || !save->may_be_closed;
-    if (is_writer)
+    if (is_writer && inode->save.number == number)
         replica_save_kill(save, closer.fate == MOUNTD_CLOSER_CRASHED, node_now_ms());
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_writer;
@@ -459,7 +474,7 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, struc
 static bool may_defer_search(struct node_mount *mount, const struct mount_inode *inode,
                              const struct replica_save *save)
 {
-    return !save->replaces && !save->is_awaited && node_now_ms() - save->began_ms < FORK_MS &&
+    return !save->replaces && !save->is_awaited && node_now_ms() - save->began_ms < BRIEF_SAVE_MS &&
            count_writers(mount, inode) == 1;
 }
 
@@ -472,7 +487,7 @@ static void note_close(struct node_mount *mount, const struct mount_handle *hand
         return;
 
     const struct mountd_closer closer = mount_closer_examine(mount, thread, save.thread);
-    if (note_kill(mount, inode, closer) || closer.identity != MOUNTD_CLOSER_OPENER)
+    if (note_kill(mount, inode, save.number, closer) || closer.identity != MOUNTD_CLOSER_OPENER)
         return;
 
     /* The process may have opened the file for a child, or for the program that it executes. */
@@ -483,10 +498,11 @@ static void note_close(struct node_mount *mount, const struct mount_handle *hand
 
     if (may_defer_search(mount, inode, &save.rules)) {
         pthread_mutex_lock(&mount->inodes.lock);
-        replica_save_close(&inode->save.rules);
+        if (inode->save.number == save.number)
+            replica_save_close(&inode->save.rules);
         pthread_mutex_unlock(&mount->inodes.lock);
     } else if (find_copy(mount, inode, &save, thread) == MOUNT_COPY_NONE) {
-        end_save(mount, inode);
+        end_judged_save(mount, inode, save.number);
     }
 }
 
@@ -518,7 +534,7 @@ void mount_saves_note_unlock(struct node_mount *mount, pid_t thread)
 
         /* Nothing else connects this file with the process, so there must be no doubt. */
         const struct mountd_closer closer = mount_closer_examine(mount, thread, save.thread);
-        if (closer.identity == MOUNTD_CLOSER_OPENER && note_kill(mount, files.inodes[i], closer))
+        if (closer.identity == MOUNTD_CLOSER_OPENER && note_kill(mount, files.inodes[i], save.number, closer))
             mount_marks_update(mount, files.inodes[i], NULL);
     }
 
@@ -542,7 +558,7 @@ static enum shared_close judge_shared_close(struct node_mount *mount, const stru
     if (!has_hold(save, handle->id))
         return is_new_and_empty ? CLOSE_COMMITS : CLOSE_IS_IGNORED;
 
-    /* It is unknown whose handle this is. */
+    /* The node does not know which open has the hold, so this may be another program's. */
     if (save->open == 0 && count_writers(mount, handle->inode) > 1 && (has_written || !save->rules.replaces))
         return CLOSE_ENDS_SAVE;
 
@@ -570,11 +586,11 @@ bool mount_saves_note_shared_flush(fuse_req_t req, const struct mount_handle *ha
     /* The commit of an abandoned file sets it aside (shared_files.c). */
     const struct mountd_closer closer = mount_closer_examine(mount, thread, save.thread);
     enum shared_close outcome = CLOSE_COMMITS;
-    if (!note_kill(mount, inode, closer))
+    if (!note_kill(mount, inode, save.number, closer))
         outcome = judge_shared_close(mount, handle, &save, closer, thread);
 
     if (outcome == CLOSE_ENDS_SAVE)
-        end_save(mount, inode);
+        end_judged_save(mount, inode, save.number);
     mount_marks_update(mount, inode, NULL);
     return outcome != CLOSE_IS_IGNORED;
 }

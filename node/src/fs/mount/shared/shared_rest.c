@@ -11,6 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define MOVED_NAMES_MAX                                                                                      \
+    16000 /* A directory without an unfinished file moves name by name up to this size too. */
+
 struct rest {
     struct node_mounts *mounts;
     struct replica_id view;
@@ -216,6 +219,17 @@ static bool moves_unfinished(struct node_mount *mount, const struct mount_inode 
            replica_view_select_base(view, path, NULL) == REPLICA_E_NOTFOUND;
 }
 
+/* A directory with an unfinished file moves name by name, and all of that must fit into one commit. */
+static bool is_too_large(struct node_mount *mount, const struct mount_shared_moved *moved)
+{
+    struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
+    bool is_large = false;
+
+    for (size_t i = 0; i < moved->n && view != NULL && !is_large; i++)
+        (void)replica_view_holds_more(view, moved->paths[i], MOVED_NAMES_MAX, &is_large);
+    return is_large;
+}
+
 void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount_shared_moved *moved,
                                     void (*done)(void *context, int code), void *context)
 {
@@ -236,7 +250,7 @@ void mount_shared_rest_commit_moved(struct node_mount *mount, const struct mount
     int rv = mount_shared_files_hold(mount, &rest->files);
     for (size_t i = 0; rv == 0 && i < rest->files.n; i++)
         if (is_moved(mount, rest->files.inodes[i], moved, text, &own) &&
-            !moves_unfinished(mount, rest->files.inodes[i], own))
+            (!moves_unfinished(mount, rest->files.inodes[i], own) || is_too_large(mount, moved)))
             rv = begin_part(rest, rest->files.inodes[i], own);
     count_down(rest, rv);
 }

@@ -90,13 +90,27 @@ void api_volume_fail_name(struct api_call *call, const char *name)
                   name, GOSSIP_VOLUME_NAME_MAX);
 }
 
+static bool has_restorable(const struct gossip_control *control, const char *name)
+{
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+        if (gossip_volume_is_restorable(volume) && strcmp(volume->name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 static void reply_changed(struct api_call *call)
 {
     const struct naming *naming = call->state;
     const char *name = naming->new_name[0] != '\0' ? naming->new_name : naming->name;
     const struct gossip_volume *volume = gossip_control_volume_by_name(control_of(call), naming->name);
     struct node_guess guess;
-    if (call->code == REPLICA_E_EXISTS && strcmp(call->method->name, "volume.undelete") == 0)
+    const bool is_name_taken =
+        call->code == REPLICA_E_EXISTS && strcmp(call->method->name, "volume.undelete") == 0;
+    if (is_name_taken && !has_restorable(control_of(call), name))
+        api_call_fail(call, call->code, "volume \"%s\" is not deleted", name);
+    else if (is_name_taken)
         api_call_fail(call, call->code,
                       "another volume is now called \"%s\"; rename it with `remora volume rename %s NEW`, "
                       "and try again",
@@ -381,7 +395,8 @@ void api_volume_free_deleted(struct api_call *call)
             api_call_reply_nil(call);
         else if (call->code == REPLICA_E_NOTFOUND || call->code == REPLICA_E_INVALID)
             api_call_fail(call, call->code,
-                          "there is no such deleted volume \"%s\"; `remora volume list --deleted` lists them",
+                          "there is no such deleted volume \"%s\"; `remora volume list --deleted` marks the "
+                          "deleted ones",
                           naming->name);
         else
             reply_changed(call);

@@ -47,10 +47,11 @@ void cli_killed_tell_omitted(const char *place, const struct replica_path_set *p
 void cli_killed_tell_commit(const struct cli *cli, const struct remora_commit *commit)
 {
     for (size_t i = 0; i < commit->partial_n; i++)
-        cli_warn(
-            "%s is published as far as it was written, although its writer was killed; `remora log` lists "
-            "its earlier versions",
-            commit->partial[i]);
+        cli_warn("%s is published as far as it was written, although its writer was killed",
+                 commit->partial[i]);
+    if (commit->partial_n > 0)
+        cli_warn("`remora log VOL PATH` lists the versions of a changed or removed file, and `remora restore "
+                 "VOL@COMMIT PATH` brings one back");
 
     /* A run names them at its end, together with those that earlier commits have set aside. */
     if (cli->args.verb->run == cli_verb_run)

@@ -106,8 +106,9 @@ static int free_volumes(struct cli *cli, const struct selection *selection)
 static int free_selection(struct cli *cli, const char *name, const struct selection *selection)
 {
     if (selection->n == 0 && name != NULL)
-        return cli_fail(CLI_FAILED,
-                        "there is no deleted volume \"%s\"; `remora volume list --deleted` lists them", name);
+        return cli_fail(
+            CLI_FAILED,
+            "there is no deleted volume \"%s\"; `remora volume list --deleted` marks the deleted ones", name);
     if (selection->n == 0) {
         cli_say(cli, "no deleted volume holds space");
         return 0;

@@ -260,6 +260,8 @@ int cli_verb_volume_gc(struct cli *cli)
 {
     if (cli_flag(cli, "deleted"))
         return cli_free_deleted(cli, cli->args.words_n > 0 ? cli->args.words[0] : NULL);
+    if (cli_flag(cli, "yes"))
+        return cli_fail(CLI_REFUSED, "--yes confirms only --deleted");
     if (cli->args.words_n > 0)
         return cli_collect_bucket(cli, cli->args.words[0]);
     if (cli_text(cli, "history") != NULL)

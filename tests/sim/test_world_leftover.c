@@ -261,6 +261,111 @@ static void a_power_loss_at_any_write_changes_nothing(void **state)
     }
 }
 
+/* Logs */
+
+#define LONG_LINE 300 /* bytes: too many for an inline file */
+
+/* `n` copies of a letter, and then the suffix. The result is valid until the fourth next call. */
+static const char *repeat(size_t n, const char *suffix)
+{
+    static char texts[4][2 * LONG_LINE];
+    static unsigned next;
+    char *text = texts[next++ % 4];
+
+    memset(text, 'x', n);
+    strcpy(text + n, suffix);
+    return text;
+}
+
+/* Both writers change the committed run/log, and the one that is gone has also saved the model. */
+static void begin_shared_log(bool is_shared, const char *base, const char *ours)
+{
+    begin(is_shared);
+    test_publish(&three, NEXT, "run/log", base);
+    assert_int_equal(world_view_reload(three.world, GONE, &three.views[GONE]), 0);
+
+    leave("run/log", ours);
+    leave("run/model", "last");
+    test_publish(&three, NEXT, "run/log", "of the other job");
+}
+
+static void a_conflict_in_a_log_sets_only_that_log_aside(void **state)
+{
+    (void)state;
+    static const size_t SIZES[][2] = {{0, 0}, {10, 10}, {10, LONG_LINE}, {LONG_LINE, LONG_LINE}};
+
+    for (size_t i = 0; i < 2 * sizeof SIZES / sizeof *SIZES; i++) {
+        const char *ours = repeat(SIZES[i / 2][1], "preempted\n");
+        begin_shared_log(i % 2 /* shared */, repeat(SIZES[i / 2][0], ""), ours);
+        mark();
+
+        assert_int_equal(commit_automatically(), 0);
+        test_see(&three, NEXT, "run/model", "last");
+        test_see(&three, NEXT, "run/log", "of the other job");
+        see_aside("run/log", ours);
+        assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 1);
+        end();
+    }
+}
+
+/* A write-ahead log is binary, and a rewritten text does not begin with its old version. */
+static void a_file_that_is_no_log_is_never_set_aside_alone(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        const size_t size = i & 1 ? LONG_LINE : 10;
+        const char *ours = repeat(size, i & 2 ? "old\x01\x02" : "new text\n");
+        begin_shared_log(false, repeat(size, "old"), ours);
+        mark();
+
+        assert_int_equal(commit_automatically(), 0);
+        test_see(&three, NEXT, "run/model", "first");
+        see_aside("run/model", "last");
+        see_aside("run/log", ours);
+        end();
+    }
+}
+
+static void a_log_does_not_hide_another_conflict(void **state)
+{
+    (void)state;
+    begin_shared_log(false, "one\n", "one\ntwo\n");
+    leave("run/notes", "of the writer that is gone");
+    test_publish(&three, NEXT, "run/model", "complete");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/model", "complete");
+    assert_false(exists("run/notes"));
+    see_aside("run/log", "one\ntwo\n");
+    end();
+}
+
+static int note_append(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_leftover_note_append(view, PATH("run/log"), log);
+}
+
+static void a_new_file_is_a_log_only_if_it_was_created_for_appending(void **state)
+{
+    (void)state;
+    for (int appends = 0; appends < 2; appends++) {
+        begin(false);
+        leave("run/log", "ours\n");
+        if (appends)
+            assert_int_equal(world_edit(three.world, GONE, &three.views[GONE], note_append, NULL), 0);
+        leave("run/model", "last");
+        test_publish(&three, NEXT, "run/log", "theirs\n");
+        mark();
+
+        assert_int_equal(commit_automatically(), 0);
+        test_see(&three, NEXT, "run/model", appends ? "last" : "first");
+        see_aside("run/log", "ours\n");
+        end();
+    }
+}
+
 /* Names that another writer has removed */
 
 static void remove_and_commit(size_t node, const char *path)
@@ -494,6 +599,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(leftovers_without_a_conflict_are_published_and_end_the_rule),
         cmocka_unit_test(one_conflict_sets_all_leftovers_aside),
+        cmocka_unit_test(a_conflict_in_a_log_sets_only_that_log_aside),
+        cmocka_unit_test(a_file_that_is_no_log_is_never_set_aside_alone),
+        cmocka_unit_test(a_log_does_not_hide_another_conflict),
+        cmocka_unit_test(a_new_file_is_a_log_only_if_it_was_created_for_appending),
         cmocka_unit_test(leftovers_do_not_revive_a_renamed_directory),
         cmocka_unit_test(a_removal_spares_a_newer_version),
         cmocka_unit_test(an_explicit_commit_wins),

@@ -291,6 +291,10 @@
     X(FREE_RIGHT_AFTER_RESTART, "a restarted voter frees no history until it has heard of the live nodes")   \
     X(BELIEVE_UNSYNCED_DRAFTS, "after a power loss, only drafts that were synced are kept")                  \
     X(BELIEVE_UNSYNCED_CHUNKS, "after a power loss, a draft owns only the chunks that it owned at its sync") \
+    X(SALVAGE_KEEP_REMOVALS, "removals and renames that follow a destroyed write are undone")                \
+    X(SALVAGE_FORGET_DISPLACED, "a file that an undone change has discarded counts as destroyed")            \
+    X(SALVAGE_UNDO_PLACED, "a rename that puts surviving data in place stays")                               \
+    X(SALVAGE_PLACE_DAMAGED, "the rename of a directory with a destroyed file is undone")                    \
     X(SYNC_DRAFT_WITHOUT_NAME, "the sync of a draft covers its directory")                                   \
     X(SETTLE_BEFORE_CONTENT_SYNCED, "a durable draft is replaced only by a durable content")                 \
     X(COUNT_DEFERRED, "a voter counts no content that its syncs skip")                                       \
@@ -380,6 +384,8 @@
     X(LOCK_DROP_LINKED_WRITE, "a write that has followed a hard link is set aside too")                      \
     X(LEFTOVER_WITHOUT_CONDITION, "an automatic commit of leftovers is conditional")                         \
     X(LEFTOVER_MERGE_SHARED, "the leftovers of a shared view are neither merged nor discarded")              \
+    X(LEFTOVER_LOG_TAKES_ALL, "a conflict in appended text sets only those files aside")                     \
+    X(LEFTOVER_ANY_FILE_IS_LOG, "a conflict in any other file sets all leftovers aside")                     \
     X(LEFTOVER_REVIVE_NAME, "leftovers do not revive a name that another writer has created and removed")    \
     X(LEFTOVER_REVIVE_ROOT, "lost+found does not revive the root of its view")                               \
     X(LEFTOVER_MIX_WITH_HEIR, "a new writer's changes are kept apart from leftovers")                        \

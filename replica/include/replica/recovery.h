@@ -7,7 +7,7 @@
  * last run are not trusted, unless they have a SYNCED note (replica/contents_draft_note.h).
  *
  * Invariant: each draft that a view references is kept with its bytes, or reported. A reported draft is set aside, and its
- * paths revert to what lies beneath. */
+ * paths revert to what lies beneath. The removals and renames that have followed it are undone (replica/view_salvage.h). */
 #ifndef REPLICA_RECOVERY_H
 #define REPLICA_RECOVERY_H
 
@@ -21,7 +21,7 @@ enum replica_loss {
     REPLICA_LOSS_UNSYNCED, /* The power failed before the draft was synced. */
     REPLICA_LOSS_DAMAGED,  /* The record of its base is damaged. */
     REPLICA_LOSS_FAILED,   /* The disk reported a writeback error. */
-    REPLICA_LOSS_CONTENT,  /* It became a content, which is gone. The peer reverts the file when it starts. */
+    REPLICA_LOSS_CONTENT,  /* It became a content, which is gone. */
 };
 
 struct replica_lost_write {
@@ -29,7 +29,7 @@ struct replica_lost_write {
     struct replica_view *view;
     uint64_t draft;               /* 0 for CONTENT */
     struct replica_path path;     /* empty for a file with several names */
-    struct replica_kv_batch *log; /* The batch that reverts the file; NULL for CONTENT. */
+    struct replica_kv_batch *log; /* the batch that reverts the file */
 };
 
 /* All pointers are borrowed. */
@@ -42,6 +42,8 @@ struct replica_recovery {
     size_t open_n;
     /* Called before the file is reverted, so a crash may repeat a report but cannot suppress it. */
     void (*report)(void *context, const struct replica_lost_write *lost);
+    /* May be NULL. Follows the reports of a view in which so many removed or renamed paths are back. */
+    void (*report_undone)(void *context, struct replica_view *view, uint64_t paths_n);
     void *context;
 };
 

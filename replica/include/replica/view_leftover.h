@@ -3,6 +3,8 @@
  *   none ──mark──▸ leftovers ──a commit has taken them all──▸ none
  *                      └──────their conditional commit has lost, or they are incomplete: they are set aside──▸ none
  *
+ * If only appended text files conflict, they alone are set aside, and the others are still leftovers.
+ *
  * An automatic commit of a view with leftovers is conditional (gossip/request.h). Leftovers are the view's generations up to the
  * mark. A new writer that inherits them writes into later ones, which are not set aside with them.
  *
@@ -29,6 +31,7 @@ struct replica_view_leftover {
     uint64_t dropped_n; /* their lost_n */
     char dropped_name[REPLICA_NAME_MAX +
                       1]; /* of one such file; empty after a restart, or if it has several names */
+    bool has_only_logs;   /* The other changes have stayed. */
     bool is_unreported;
 };
 
@@ -67,6 +70,14 @@ int replica_view_leftover_drop_draft(struct replica_view *view, uint64_t draft, 
  * above it that no other writer has removed or replaced. Errors: as replica_view_aside_move. */
 int replica_view_leftover_set_aside(struct replica_view *view, uint64_t high, uint64_t wall_ms,
                                     struct replica_kv_batch *log);
+/* Their commit has lost, and is thawed. If only appended text files conflict, moves these into a new directory in the view's
+ * root. The log kv must show the pending batch. Errors: NOTFOUND (there may be other conflicts), CORRUPT, IO, NOMEM. */
+int replica_view_leftover_set_logs_aside(struct replica_view *view, struct replica_contents *contents,
+                                         uint64_t high, uint64_t wall_ms, struct replica_kv_batch *log);
+/* The file has just been created with O_APPEND, so it counts as appended to. The log kv must show the pending batch.
+ * Errors: CORRUPT, IO, NOMEM. */
+int replica_view_leftover_note_append(struct replica_view *view, struct replica_path path,
+                                      struct replica_kv_batch *log);
 /* Borrowed. */
 const struct replica_view_leftover *replica_view_leftover_state(const struct replica_view *view);
 /* Returns each view once whose leftovers were set aside, and then NULL. */

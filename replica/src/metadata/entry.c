@@ -1,5 +1,5 @@
 /* Entry: array [kind, mode, uid, gid, mtime_ns, xattrs (bin), body …]; the body depends on the kind. Later
- * fields go behind. The body of a draft, which only a view has, may end with the mark of an unfinished file. */
+ * fields go behind. In a view, the body may be followed by the mark of an unfinished file, and by a trace. */
 #include "metadata/entry.h"
 
 #include "replica/error.h"
@@ -47,14 +47,33 @@ static void code_body(struct replica_codec *c, struct replica_entry *entry)
 static void code_mark(struct replica_codec *c, const struct replica_entry *entry, struct entry_mark *mark)
 {
     const bool is_draft = entry->blob.kind == REPLICA_BLOB_DRAFT;
+    const bool has_trace = entry_trace_is_set(&mark->trace);
 
     mark->is_unfinished = mark->is_abandoned || (mark->is_unfinished && is_draft);
-    if (replica_codec_has_more(c, mark->is_unfinished))
+    if (replica_codec_has_more(c, mark->is_unfinished || has_trace))
         replica_codec_bool(c, &mark->is_unfinished);
-    if (replica_codec_has_more(c, mark->is_abandoned))
+    if (replica_codec_has_more(c, mark->is_abandoned || has_trace))
         replica_codec_bool(c, &mark->is_abandoned);
-    if (replica_codec_has_more(c, mark->is_abandoned && mark->is_torn))
+    if (replica_codec_has_more(c, (mark->is_abandoned && mark->is_torn) || has_trace))
         replica_codec_bool(c, &mark->is_torn);
+}
+
+static void code_trace(struct replica_codec *c, struct entry_trace *trace)
+{
+    if (!replica_codec_has_more(c, entry_trace_is_set(trace)))
+        return;
+
+    replica_codec_bool(c, &trace->is_appended);
+    replica_codec_uint(c, &trace->since, UINT64_MAX);
+    replica_codec_uint(c, &trace->order, UINT64_MAX);
+    if (!replica_codec_has_more(c, trace->from.size > 0))
+        return;
+
+    replica_codec_str(c, &trace->from.text, &trace->from.size, REPLICA_PATH_MAX);
+    replica_codec_bool(c, &trace->is_carried);
+    replica_codec_bool(c, &trace->is_copy);
+    if (replica_codec_is_decoding(c))
+        replica_codec_require(c, replica_path_is_canonical(trace->from.text, trace->from.size));
 }
 
 /* mark: NULL outside of a view. */
@@ -74,6 +93,8 @@ static void code_entry(struct replica_codec *c, struct replica_entry *entry, str
     code_body(c, entry);
     if (mark != NULL && entry->kind == REPLICA_KIND_FILE)
         code_mark(c, entry, mark);
+    if (mark != NULL)
+        code_trace(c, &mark->trace);
     replica_codec_end(c);
     if (replica_codec_is_decoding(c) && replica_codec_require(c, replica_entry_check(entry) == 0) &&
         entry->xattrs_size == 0)

@@ -3,16 +3,33 @@
 #define REPLICA_SRC_METADATA_ENTRY_H
 
 #include "replica/entry.h"
+#include "replica/path.h"
+
+/* How an uncommitted entry came about. The numbers are positions (view/view_trace.h), or 0. */
+struct entry_trace {
+    uint64_t since;           /* of the oldest change that this record has absorbed or discarded */
+    uint64_t order;           /* of the removal or the rename that has written the record */
+    struct replica_path from; /* the whole path before that rename */
+    bool is_carried;          /* That rename has moved a directory above the entry, or has made a graft. */
+    bool is_copy;             /* It has moved a committed entry, which has not been changed since. */
+    bool is_appended;         /* The file was created with O_APPEND. */
+};
+
+static inline bool entry_trace_is_set(const struct entry_trace *trace)
+{
+    return trace->since != 0 || trace->order != 0 || trace->is_appended;
+}
 
 /* replica/view_unfinished.h */
 struct entry_mark {
     bool is_unfinished; /* Decoding also sets it for an abandoned file. */
     bool is_abandoned;
     bool is_torn; /* only of an abandoned file */
+    struct entry_trace trace;
 };
 
 /* As replica_entry_code_optional, for an entry that can have a mark. Only a draft can be unfinished, and only
- * a file abandoned. Any other entry is coded without its mark. */
+ * a file abandoned. Any other entry is coded only with its trace. */
 void entry_code_with_mark(struct replica_codec *c, struct replica_entry *entry, struct entry_mark *mark);
 
 #endif

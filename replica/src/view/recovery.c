@@ -7,6 +7,8 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "replica/scan.h"
+#include "replica/view_salvage.h"
+#include "view/view_trace.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,7 +20,7 @@ struct named {
     uint64_t draft;
     struct replica_view *view;
     char *path;
-    bool is_lost;
+    enum replica_loss loss;
 };
 
 struct drafts {
@@ -105,10 +107,32 @@ static int revert_to_syncs(const struct replica_recovery *recovery)
 
 /* Lost drafts */
 
+static bool is_newest_at(struct replica_view *view, uint64_t draft, struct replica_path path)
+{
+    const struct replica_target_name name = view_name_of(path);
+    struct view_record record = {0};
+    struct map_key key;
+
+    view_record_key(view, &name, &key);
+    const bool is_newest = view_record_newest(view, &key, view->floor, view->generation, &record) == 0 &&
+                           view_trace_draft(&record) == draft;
+    view_record_close(&record);
+    return is_newest;
+}
+
 static int add_draft(void *context, uint64_t draft, struct replica_path path)
 {
     struct drafts *drafts = context;
-    struct named *item;
+    struct named *item = drafts->n > 0 ? &drafts->items[drafts->n - 1] : NULL;
+
+    /* A draft has several records once its directory was renamed. It is listed once, under its last name. */
+    if (item != NULL && item->view == drafts->view && item->draft == draft) {
+        if (!is_newest_at(drafts->view, draft, path))
+            return 0;
+        free(item->path);
+        drafts->n--;
+    }
+
     if (replica_grow(&drafts->items, drafts->n, &drafts->capacity, sizeof *drafts->items) != 0)
         return REPLICA_E_NOMEM;
     item = &drafts->items[drafts->n];
@@ -166,41 +190,109 @@ static int find_loss(struct replica_contents *contents, uint64_t draft, uint64_t
     return *ret_loss != REPLICA_LOSS_NONE ? 0 : rv;
 }
 
-static int give_up(const struct replica_recovery *recovery, const struct named *item, enum replica_loss loss)
-{
-    struct replica_kv_batch batch = {0};
-    size_t n;
-    int rv =
-        loss == REPLICA_LOSS_MISSING ? 0 : replica_draft_files_set_aside(recovery->contents, item->draft);
-    if (rv != 0)
-        return rv;
-    recovery->report(recovery->context, &(struct replica_lost_write){.loss = loss,
-                                                                     .view = item->view,
-                                                                     .draft = item->draft,
-                                                                     .path = {item->path, strlen(item->path)},
-                                                                     .log = &batch});
-    rv = replica_view_lost_forget_draft(item->view, item->draft, &batch, &n);
-    if (rv == 0)
-        rv = replica_kv_write(recovery->log, &batch);
-    replica_kv_batch_close(&batch);
-    return rv;
-}
-
-static int give_up_lost(struct drafts *drafts)
+static int find_losses(struct drafts *drafts)
 {
     const struct replica_recovery *recovery = drafts->recovery;
     uint64_t doubtful;
     int rv = first_doubtful(recovery, &doubtful);
     if (rv == 0 && doubtful != UINT64_MAX)
         rv = revert_to_syncs(recovery);
-    for (size_t i = 0; rv == 0 && i < drafts->n; i++) {
-        struct named *item = &drafts->items[i];
-        enum replica_loss loss;
-        rv = find_loss(recovery->contents, item->draft, doubtful, &loss);
-        item->is_lost = rv == 0 && loss != REPLICA_LOSS_NONE;
-        if (item->is_lost)
-            rv = give_up(recovery, item, loss);
+    for (size_t i = 0; rv == 0 && i < drafts->n; i++)
+        rv = find_loss(recovery->contents, drafts->items[i].draft, doubtful, &drafts->items[i].loss);
+    return rv;
+}
+
+/* The losses of one view. A single batch reverts them, together with the changes that have relied on them. */
+struct losses {
+    const struct replica_recovery *recovery;
+    struct replica_view *view;
+    struct replica_kv_batch batch;
+    uint64_t *drafts; /* ascending, as a view lists them */
+    size_t drafts_n, drafts_capacity;
+    bool has_content;
+};
+
+static int give_up_draft(struct losses *losses, const struct named *item)
+{
+    const struct replica_recovery *recovery = losses->recovery;
+    const struct replica_lost_write lost = {.loss = item->loss,
+                                            .view = item->view,
+                                            .draft = item->draft,
+                                            .path = {item->path, strlen(item->path)},
+                                            .log = &losses->batch};
+
+    if (item->loss != REPLICA_LOSS_MISSING) {
+        const int rv = replica_draft_files_set_aside(recovery->contents, item->draft);
+        if (rv != 0)
+            return rv;
     }
+
+    recovery->report(recovery->context, &lost);
+    return replica_array_insert(&losses->drafts, &losses->drafts_n, &losses->drafts_capacity,
+                                sizeof item->draft, losses->drafts_n, &item->draft);
+}
+
+static void report_content(void *context, struct replica_path path)
+{
+    struct losses *losses = context;
+    const struct replica_lost_write lost = {
+        .loss = REPLICA_LOSS_CONTENT, .view = losses->view, .path = path, .log = &losses->batch};
+
+    losses->has_content = true;
+    losses->recovery->report(losses->recovery->context, &lost);
+}
+
+static int revert_losses(struct losses *losses)
+{
+    const struct replica_recovery *recovery = losses->recovery;
+    const struct replica_view_damage damage = {
+        .drafts = losses->drafts, .drafts_n = losses->drafts_n, .contents = recovery->contents};
+    uint64_t undone_n = 0;
+    size_t records_n;
+
+    int rv = replica_view_salvage(losses->view, &damage, &losses->batch, &undone_n);
+    if (rv == 0)
+        rv = replica_kv_write(recovery->log, &losses->batch);
+    if (rv != 0)
+        return rv;
+    if (undone_n > 0 && recovery->report_undone != NULL)
+        recovery->report_undone(recovery->context, losses->view, undone_n);
+
+    /* Records that are not dirty may name these drafts too, as those of a rename that the restart has cut off. */
+    replica_kv_batch_clear(&losses->batch);
+    for (size_t i = 0; rv == 0 && i < losses->drafts_n; i++)
+        rv = replica_view_lost_forget_draft(losses->view, losses->drafts[i], &losses->batch, &records_n);
+    return rv != 0 ? rv : replica_kv_write(recovery->log, &losses->batch);
+}
+
+/* The drafts are listed view by view. *at is the first one of this view, and moves on to that of the next. */
+static int recover_view(const struct drafts *drafts, struct replica_view *view, size_t *at)
+{
+    const struct replica_recovery *recovery = drafts->recovery;
+    struct losses losses = {.recovery = recovery, .view = view};
+    const struct replica_view_lost_visitor visitor = {.visit = report_content, .context = &losses};
+    int rv = 0;
+
+    for (; rv == 0 && *at < drafts->n && drafts->items[*at].view == view; ++*at)
+        if (drafts->items[*at].loss != REPLICA_LOSS_NONE)
+            rv = give_up_draft(&losses, &drafts->items[*at]);
+    if (rv == 0)
+        rv = replica_view_lost_each(view, recovery->contents, visitor);
+    if (rv == 0 && (losses.drafts_n > 0 || losses.has_content))
+        rv = revert_losses(&losses);
+
+    replica_kv_batch_close(&losses.batch);
+    free(losses.drafts);
+    return rv;
+}
+
+static int give_up_lost(struct drafts *drafts)
+{
+    struct replica_views *views = drafts->recovery->views;
+    size_t at = 0;
+    int rv = find_losses(drafts);
+    for (size_t i = 0; rv == 0 && i < replica_view_table_count(views); i++)
+        rv = recover_view(drafts, replica_view_table_at(views, i), &at);
     return rv;
 }
 
@@ -215,7 +307,7 @@ static int keep_needed(const struct drafts *drafts, uint64_t *ret_last)
     if (needed == NULL)
         return REPLICA_E_NOMEM;
     for (size_t i = 0; i < drafts->n; i++)
-        if (!drafts->items[i].is_lost)
+        if (drafts->items[i].loss == REPLICA_LOSS_NONE)
             needed[n++] = drafts->items[i].draft;
     for (size_t i = 0; i < recovery->open_n; i++)
         needed[n++] = recovery->open[i];
@@ -224,27 +316,6 @@ static int keep_needed(const struct drafts *drafts, uint64_t *ret_last)
     if (rv == 0)
         rv = replica_draft_files_keep(recovery->contents, needed, n, ret_last);
     free(needed);
-    return rv;
-}
-
-static void report_content(void *context, struct replica_path path)
-{
-    const struct drafts *drafts = context;
-    drafts->recovery->report(
-        drafts->recovery->context,
-        &(struct replica_lost_write){.loss = REPLICA_LOSS_CONTENT, .view = drafts->view, .path = path});
-}
-
-static int report_lost_contents(struct drafts *drafts)
-{
-    const struct replica_recovery *recovery = drafts->recovery;
-    int rv = 0;
-    for (size_t i = 0; rv == 0 && i < replica_view_table_count(recovery->views); i++) {
-        drafts->view = replica_view_table_at(recovery->views, i);
-        rv = replica_view_lost_each(
-            drafts->view, recovery->contents,
-            (struct replica_view_lost_visitor){.visit = report_content, .context = drafts});
-    }
     return rv;
 }
 
@@ -259,10 +330,10 @@ int replica_recovery_start(const struct replica_recovery *recovery, uint64_t *re
         rv = keep_needed(&drafts, &last);
     if (rv == 0)
         rv = write_boot(recovery, false, last + 1);
-    if (rv == 0)
-        rv = report_lost_contents(&drafts);
-    if (rv == 0)
+    if (rv == 0) {
+        replica_view_salvage_resume(recovery->views, last);
         *ret_first_draft = last + 1;
+    }
     for (size_t i = 0; i < drafts.n; i++)
         free(drafts.items[i].path);
     free(drafts.items);

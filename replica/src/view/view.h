@@ -15,6 +15,7 @@
 #ifndef REPLICA_SRC_VIEW_H
 #define REPLICA_SRC_VIEW_H
 
+#include "metadata/entry.h"
 #include "metadata/map/map.h"
 #include "replica/layer.h"
 #include "replica/list.h"
@@ -239,6 +240,7 @@ struct replica_views {
     struct replica_view_writes_hook *writes_hook;   /* may be NULL */
     struct replica_unseen *unseen;                  /* It saves the notes of the views; may be NULL. */
     struct replica_view_writers_hook *writers_hook; /* may be NULL */
+    uint64_t newest_draft;                          /* view_trace.h */
     bool has_leftover_report, has_unfinished_report;
 };
 
@@ -273,6 +275,7 @@ struct view_record {
     bool is_torn;           /* The abandoned file has the mark REPLICA_VIEW_MARK_TORN. */
     uint64_t removal_round; /* Not 0: the removal was trailing in that round (view_removals.c). */
     struct view_origin origin;
+    struct entry_trace trace;
     struct replica_entry entry;
 };
 /* Whether the records of that generation are certainly in no commit yet. */
@@ -625,6 +628,10 @@ int view_partial_follow_tag(struct replica_view *view, uint64_t snapshot, struct
 /* view_snapshot.c. A blind graft may remove or replace versions that the view has never shown. */
 bool view_snapshot_is_blind(const struct replica_view *view, const struct view_graft *graft);
 void view_snapshot_reloaded(struct replica_view *view);
+
+/* view_lost.c: whether the record names an uncommitted content that this store lacks. */
+bool view_lost_has_no_content(const struct replica_view *view, uint64_t generation,
+                              const struct view_record *record, struct replica_contents *contents);
 
 /* view_mount.c. Errors: CORRUPT, IO, NOMEM. */
 int view_mount_load(struct replica_view *view);

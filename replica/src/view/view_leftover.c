@@ -277,6 +277,7 @@ int replica_view_leftover_set_aside(struct replica_view *view, uint64_t high, ui
     leftover->directory = name;
     leftover->parent_size = move.parent_size;
     leftover->dropped_n = leftover->lost_n;
+    leftover->has_only_logs = false;
     leftover->is_unreported = view->views->has_leftover_report = true;
 
     /* What is left is whole. It is still marked if its own writer has ended too. */

@@ -28,8 +28,8 @@ static bool uncount(struct replica_view *view, uint64_t generation)
 
 /* Only what was certainly never minted: later the bytes are the voters' to keep, and may rightly be absent
  * here. So may those of a file that was moved. */
-static bool is_lost(const struct replica_view *view, uint64_t generation, const struct view_record *record,
-                    struct replica_contents *contents)
+bool view_lost_has_no_content(const struct replica_view *view, uint64_t generation,
+                              const struct view_record *record, struct replica_contents *contents)
 {
     const struct replica_blob *blob = &record->entry.blob;
     if (!view_record_is_uncommitted(view, generation) || record->tombstone || record->kept ||
@@ -103,7 +103,7 @@ static int each_lost(struct replica_view *view, struct replica_contents *content
         scan.rv = view_record_decode(scan.value, scan.value_n, &record);
         if (scan.rv != 0)
             break;
-        top.covered = !is_lost(view, generation, &record, contents);
+        top.covered = !view_lost_has_no_content(view, generation, &record, contents);
         if (!top.covered)
             scan.rv =
                 visit(view, &(struct lost_record){scan.key, scan.key_n, generation, &record.entry}, context);

@@ -3,6 +3,7 @@
 
 #include "metadata/entry.h"
 #include "replica/error.h"
+#include "view/view_trace.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -51,21 +52,52 @@ static void code_optional_items(struct replica_codec *c, struct view_record *rec
     replica_codec_uint(c, hlc, UINT64_MAX);
 }
 
-void view_record_code(struct replica_codec *c, struct view_record *record)
+/* A trace is stored at the end of the entry too. A tombstone without an entry gets an empty one of this kind, which no
+ * release reads from a tombstone. */
+#define CARRIER_KIND REPLICA_KIND_FIFO
+
+static void encode_entry(struct replica_codec *c, struct view_record *record)
 {
     struct entry_mark mark = {.is_unfinished = record->wait == VIEW_WAIT_UNFINISHED,
                               .is_abandoned = record->wait == VIEW_WAIT_ABANDONED,
-                              .is_torn = record->is_torn};
+                              .is_torn = record->is_torn,
+                              .trace = record->trace};
+    struct replica_entry carrier = {.kind = CARRIER_KIND};
 
+    /* The record of a plain new file thus needs no trace. */
+    if (mark.trace.since == view_trace_draft(record))
+        mark.trace.since = 0;
+
+    const bool needs_carrier = record->entry.kind == 0 && entry_trace_is_set(&mark.trace);
+    entry_code_with_mark(c, needs_carrier ? &carrier : &record->entry, &mark);
+}
+
+static void decode_entry(struct replica_codec *c, struct view_record *record)
+{
+    struct entry_mark mark = {0};
+
+    entry_code_with_mark(c, &record->entry, &mark);
+    if (record->tombstone && record->entry.kind == CARRIER_KIND)
+        record->entry = (struct replica_entry){0};
+    if (mark.is_unfinished)
+        record->wait = mark.is_abandoned ? VIEW_WAIT_ABANDONED : VIEW_WAIT_UNFINISHED;
+    record->is_torn = mark.is_abandoned && mark.is_torn;
+
+    record->trace = mark.trace;
+    if (record->trace.since == 0)
+        record->trace.since = view_trace_draft(record);
+}
+
+void view_record_code(struct replica_codec *c, struct view_record *record)
+{
     replica_codec_begin(c);
     replica_codec_bool(c, &record->tombstone);
     replica_codec_uint(c, &record->base_generation, UINT64_MAX);
     replica_codec_stamp(c, &record->base);
-    entry_code_with_mark(c, &record->entry, &mark);
-    if (mark.is_unfinished && replica_codec_is_decoding(c)) {
-        record->wait = mark.is_abandoned ? VIEW_WAIT_ABANDONED : VIEW_WAIT_UNFINISHED;
-        record->is_torn = mark.is_abandoned && mark.is_torn;
-    }
+    if (replica_codec_is_decoding(c))
+        decode_entry(c, record);
+    else
+        encode_entry(c, record);
 
     code_optional_items(c, record);
     replica_codec_end_exact(c);
@@ -472,6 +504,22 @@ static int find_origin(struct replica_view *view, const struct record_change *ch
     return beneath != NULL ? view_origin_of_edit(view, change->name->path, beneath, ret_copy) : 0;
 }
 
+/* beneath: what the overlay has at the target, or NULL. The record's trace points into the copy. */
+static int set_trace(struct replica_view *view, const struct record_change *change,
+                     const struct view_record *beneath, struct view_trace_copy *copy,
+                     struct view_record *record)
+{
+    const struct view_trace_change traced = {.name = change->name,
+                                             .record = record,
+                                             .beneath = beneath,
+                                             .from = change->from,
+                                             .continues = change->continues};
+
+    const int rv = view_trace_find(view, &traced, copy);
+    record->trace = copy->trace;
+    return rv;
+}
+
 static int put_record(struct replica_view *view, uint64_t generation, const struct record_change *change,
                       struct replica_kv_batch *log, bool *ret_added, size_t *ret_size)
 {
@@ -479,6 +527,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
         .generation = generation, .tombstone = change->tombstone, .kept = change->kept};
     struct view_record beneath = {0};
     struct view_origin_copy origin;
+    struct view_trace_copy trace;
     struct map_key overlay;
     assert(view->now == NULL); /* the past is for reading */
     assert(!view->closing);    /* nobody would forget it */
@@ -491,6 +540,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
         rv = inherit_mark(view, change, found == 0 ? &beneath : NULL, &record);
     if (rv == 0)
         rv = set_entry(view, change->entry, &record);
+    if (rv == 0)
+        rv = set_trace(view, change, found == 0 ? &beneath : NULL, &trace, &record);
     if (rv == 0)
         rv = find_base(view, change->name, generation, found, &beneath, &record);
     if (origin.origin.path.size > 0 || record.base_generation > 0 || !replica_stamp_is_zero(&record.base))

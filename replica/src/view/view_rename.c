@@ -71,7 +71,7 @@ static int move_whole(struct replica_view *view, struct replica_path from, struc
                       const struct replica_version *source, struct replica_kv_batch *log)
 {
     struct replica_target_name target = view_name_of(to);
-    int rv = view_record_put(view, &target, false, &source->entry, log);
+    int rv = view_record_arrive(view, &target, from, source, log);
     assert(view_graft_record_has_place(view, 2)); /* both or none */
     if (rv == 0)
         rv = view_graft_record_add(view, from, to, log);

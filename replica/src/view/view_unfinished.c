@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "view/view_trace.h"
 
 #include <assert.h>
 
@@ -197,6 +198,7 @@ static int replace_kept(struct replica_view *view, struct draft_record *draft, s
         view_record_delete(view, &draft->name, newest, log);
         view->info.dirty -= view->info.dirty > 1; /* The number may be an estimate. */
         newest->generation = kept.generation;
+        newest->trace.since = view_trace_earlier(newest->trace.since, kept.trace.since);
         rv = view_record_write(view, &draft->name, newest, log);
     }
 

@@ -326,6 +326,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_PURGE_SPARES_LEASES] = "test_world_open/a_purge_takes_its_own_open_file_and_no_other",
     [REPLICA_MUTANT_BELIEVE_UNSYNCED_DRAFTS] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
     [REPLICA_MUTANT_BELIEVE_UNSYNCED_CHUNKS] = "test_draft_crash/power_fails_in_the_life_of_a_changed_file",
+    [REPLICA_MUTANT_SALVAGE_KEEP_REMOVALS] = "test_view_salvage/a_removal_after_a_destroyed_write_is_undone",
+    [REPLICA_MUTANT_SALVAGE_FORGET_DISPLACED] = "test_view_salvage/a_discarded_file_counts_as_destroyed",
+    [REPLICA_MUTANT_SALVAGE_UNDO_PLACED] = "test_view_salvage/a_surviving_file_stays_in_place",
+    [REPLICA_MUTANT_SALVAGE_PLACE_DAMAGED] = "test_view_salvage/a_damaged_directory_gets_its_old_name_back",
     [REPLICA_MUTANT_SYNC_DRAFT_WITHOUT_NAME] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
     [REPLICA_MUTANT_SETTLE_BEFORE_CONTENT_SYNCED] = "test_draft_crash/power_fails_in_the_life_of_a_new_file",
     [REPLICA_MUTANT_COUNT_DEFERRED] = "test_world_deferred/the_only_voter_waits_for_its_disk",
@@ -426,6 +430,10 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LOCK_UNBOUNDED_WORK] = "test_world_locks/a_crowded_file_is_examined_in_parts",
     [REPLICA_MUTANT_LEFTOVER_WITHOUT_CONDITION] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
     [REPLICA_MUTANT_LEFTOVER_MERGE_SHARED] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
+    [REPLICA_MUTANT_LEFTOVER_LOG_TAKES_ALL] =
+        "test_world_leftover/a_conflict_in_a_log_sets_only_that_log_aside",
+    [REPLICA_MUTANT_LEFTOVER_ANY_FILE_IS_LOG] =
+        "test_world_leftover/a_file_that_is_no_log_is_never_set_aside_alone",
     [REPLICA_MUTANT_LEFTOVER_REVIVE_NAME] =
         "test_world_leftover/leftovers_do_not_revive_a_name_that_was_created_and_removed",
     [REPLICA_MUTANT_LEFTOVER_REVIVE_ROOT] =

@@ -67,6 +67,19 @@ static void fail_waiting_calls(struct shared_view *state, struct replica_list *c
             shared_pass_failure(state, calls, call, &state->commit);
 }
 
+static int set_aside(struct shared_view *state)
+{
+    const struct gossip_running *running = state->shared->running;
+    struct replica_kv_batch *log = &running->update->log;
+
+    /* Without these logs, the others get another conditional commit. */
+    const int rv = replica_view_leftover_set_logs_aside(state->view, state->shared->quorum->table->contents,
+                                                        UINT64_MAX, running->time.wall_ms, log);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+    return replica_view_leftover_set_aside(state->view, UINT64_MAX, running->time.wall_ms, log);
+}
+
 int shared_leftover_end_commit(struct shared_view *state)
 {
     const struct gossip_running *running = state->shared->running;
@@ -79,8 +92,7 @@ int shared_leftover_end_commit(struct shared_view *state)
         fail_waiting_calls(state, &state->queue);
         fail_waiting_calls(state, &state->refreshes);
     } else if (!has_explicit_commit(&state->queue)) {
-        rv = replica_view_leftover_set_aside(state->view, UINT64_MAX, running->time.wall_ms,
-                                             &running->update->log);
+        rv = set_aside(state);
     }
     shared_forget_answer(&state->commit);
     return rv;

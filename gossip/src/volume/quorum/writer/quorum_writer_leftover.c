@@ -105,6 +105,12 @@ bool quorum_writer_leftover_has_lost(const struct commit *commit, const struct r
 int quorum_writer_leftover_set_aside(const struct gossip_quorum *quorum, struct commit *commit,
                                      struct replica_view *view, struct gossip_update *update)
 {
+    /* Without these logs, the others get another conditional commit. */
+    const int rv = replica_view_leftover_set_logs_aside(
+        view, quorum->table->contents, commit->leftover_generation, quorum->time.wall_ms, &update->log);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+
     for (size_t i = 0; i < commit->callers_n; i++) {
         struct commit_caller *caller = &commit->callers[i];
         caller->leftover_generation = 0;

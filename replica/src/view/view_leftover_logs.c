@@ -1,0 +1,189 @@
+/* Logs among leftovers (replica/view_leftover.h). Jobs often share a log, and nothing depends on its last lines, so a
+ * conflict there need not keep a checkpoint from its path. Only text counts: a database's write-ahead log is appended
+ * to as well, and its other files are useless without it. */
+#include "replica/view_leftover.h"
+
+#include "replica/append.h"
+#include "replica/error.h"
+#include "replica/mutant.h"
+#include "view/view_select.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+int replica_view_leftover_note_append(struct replica_view *view, struct replica_path path,
+                                      struct replica_kv_batch *log)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
+    struct view_record record = {0};
+
+    int rv = view_full_path(view, path, text, &name.path);
+    if (rv == 0)
+        rv = view_record_find(view, &name, &record);
+    if (rv == 0) {
+        assert(record.generation == view->generation); /* The caller has just created the file. */
+        record.trace.is_appended = true;
+        rv = view_record_write(view, &name, &record, log);
+    }
+
+    view_record_close(&record);
+    return rv;
+}
+
+/* Finding the conflicts */
+
+struct search {
+    struct replica_view *view;
+    struct replica_contents *contents;
+    uint64_t high;
+    struct replica_path_set logs; /* relative to the view */
+};
+
+/* The sequencer has compared the same stamps, and this node has applied the rival since. */
+static int has_conflict(const struct view_change *change, bool *ret_has)
+{
+    const struct replica_map map = view_volume_map(change->view);
+    struct replica_version version = {0};
+    struct replica_stamp live = {0};
+
+    const int rv = replica_map_get(&map, &change->name, MAP_NOW, &version);
+    if (rv == 0 && !version.tombstone)
+        live = version.stamp;
+    replica_version_close(&version);
+
+    /* A name that was created and removed again is in no commit. */
+    const bool is_nothing = change->newest.tombstone && replica_stamp_is_zero(&change->base);
+    *ret_has = !is_nothing && replica_stamp_compare(&live, &change->base) != 0;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Returns 0 if the change has only added text to its file. Errors: NOTFOUND (it has not, or its base has expired). */
+static int check_appended_text(const struct search *search, const struct view_change *change)
+{
+    const struct replica_map map = view_volume_map(change->view);
+    struct replica_version base = {0};
+    int rv = 0;
+
+    if (REPLICA_MUTANT(LEFTOVER_ANY_FILE_IS_LOG))
+        return 0;
+
+    /* The bytes of a new file cannot tell a log from a table or a configuration file. */
+    if (!replica_stamp_is_zero(&change->base))
+        rv = replica_map_history_version_by(&map, change->name.path, &change->base.commit, &base);
+    else if (change->newest.trace.is_appended)
+        base.entry = (struct replica_entry){.kind = REPLICA_KIND_FILE, .blob.kind = REPLICA_BLOB_INLINE};
+
+    if (rv == 0 && !replica_append_adds_text(search->contents, &change->newest.entry, &base.entry))
+        rv = REPLICA_E_NOTFOUND;
+    replica_version_close(&base);
+    return rv;
+}
+
+/* Errors: NOTFOUND (the change is not that of a log, or cannot be taken back by itself). */
+static int add_log(struct search *search, const struct view_change *change)
+{
+    const struct replica_path sub = search->view->info.options.sub, full = change->name.path;
+    const size_t skipped = sub.size + (sub.size > 0);
+    const struct view_record *record = &change->newest;
+
+    if (change->name.target != REPLICA_TARGET_PATH || record->tombstone || !replica_path_is_below(full, sub))
+        return REPLICA_E_NOTFOUND;
+
+    /* A rename has another end, and a new writer may have the file open. */
+    if (record->origin.path.size > 0 || !change->has_base || record->generation > search->high)
+        return REPLICA_E_NOTFOUND;
+
+    const int rv = check_appended_text(search, change);
+    if (rv != 0)
+        return rv;
+    return replica_path_set_add(&search->logs,
+                                (struct replica_path){full.text + skipped, full.size - skipped});
+}
+
+/* A target is examined when the scan of the index comes to its oldest record. */
+static int examine_record(struct search *search, const struct replica_scan *scan)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct view_change change = {.view = search->view};
+    uint64_t oldest = 0;
+    bool conflicts = false;
+
+    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &change.name);
+    if (rv == 0)
+        rv = view_select_read_change(&change, &oldest);
+    if (rv == 0 && oldest == replica_u64_decode(scan->rest))
+        rv = has_conflict(&change, &conflicts);
+    if (rv == 0 && conflicts)
+        rv = add_log(search, &change);
+
+    view_record_close(&change.newest);
+    view_record_close(&change.settled);
+    return rv;
+}
+
+/* Errors: NOTFOUND (something else conflicts), LIMIT. */
+static int find_logs(struct search *search)
+{
+    const struct replica_view *view = search->view;
+    struct map_key first;
+
+    view_index_generation_key(view, view->dirty_low, &first);
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= search->high)
+        scan.rv = examine_record(search, &scan);
+    return replica_scan_end(&scan);
+}
+
+/* Setting them aside */
+
+static int move_logs(struct replica_view *view, const struct replica_path_set *logs, uint64_t wall_ms,
+                     struct replica_kv_batch *log)
+{
+    const struct replica_view_aside_name name = replica_view_aside_name(&view->info.options.id, wall_ms);
+    struct replica_view_leftover *leftover = &view->leftover;
+    size_t files_n = 0;
+
+    struct replica_path *paths = calloc(logs->n, sizeof *paths);
+    if (paths == NULL)
+        return REPLICA_E_NOMEM;
+    for (size_t i = 0; i < logs->n; i++)
+        paths[i] = replica_path_set_at(logs, i);
+
+    const int rv = replica_view_aside_move_files(
+        view, paths, logs->n, (struct replica_path){name.text, strlen(name.text)}, log, &files_n);
+    free(paths);
+    if (rv != 0)
+        return rv;
+
+    /* The same commit would lose again and again. */
+    if (files_n == 0)
+        return REPLICA_E_NOTFOUND;
+
+    leftover->directory = name;
+    leftover->parent_size = view->info.options.sub.size;
+    leftover->files_n = files_n;
+    leftover->dropped_n = 0;
+    leftover->has_only_logs = true;
+    leftover->is_unreported = view->views->has_leftover_report = true;
+    return 0;
+}
+
+int replica_view_leftover_set_logs_aside(struct replica_view *view, struct replica_contents *contents,
+                                         uint64_t high, uint64_t wall_ms, struct replica_kv_batch *log)
+{
+    struct search search = {.view = view, .contents = contents, .high = high};
+
+    if (!replica_view_aside_is_possible(view) || replica_view_leftover_is_incomplete(view) ||
+        REPLICA_MUTANT(LEFTOVER_LOG_TAKES_ALL))
+        return REPLICA_E_NOTFOUND;
+
+    int rv = find_logs(&search);
+    if (rv == 0)
+        rv = search.logs.n > 0 ? move_logs(view, &search.logs, wall_ms, log) : REPLICA_E_NOTFOUND;
+    replica_path_set_close(&search.logs);
+
+    /* Whatever the view refuses here, it can still set all changes aside. */
+    const bool is_store_failure = rv == REPLICA_E_CORRUPT || rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM;
+    return rv == 0 || is_store_failure ? rv : REPLICA_E_NOTFOUND;
+}

@@ -13,6 +13,7 @@ import buckets
 import guides
 import http_servers
 import remora
+from mounting import mounted, mounts
 
 PART = 8 << 20
 
@@ -58,6 +59,13 @@ class Export(unittest.TestCase):
 
     def open_uploads(self, name):
         return self.server.s3.list_multipart_uploads(Bucket="bucket", Prefix=f"{self.volume}/{name}").get("Uploads", [])
+
+    @mounts
+    def test_an_export_has_what_was_just_written_in_a_mount(self):
+        with mounted(self.node, self.volume) as top:
+            pathlib.Path(top, "model").write_bytes(b"new")
+            self.export()
+        self.assertEqual(self.objects(), {"model": b"new"})
 
     def test_only_changed_files_are_written(self):
         files = {name: name.encode() for name in buckets.AWKWARD_KEYS} | {f"many/{i}": os.urandom(4 * i) for i in range(80)}

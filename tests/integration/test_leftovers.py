@@ -2,6 +2,7 @@
 import errno
 import glob
 import os
+import shlex
 import signal
 import subprocess
 import unittest
@@ -9,7 +10,7 @@ import unittest
 import remora
 from csi import MANY_WRITERS, NAMES, NEEDS
 from fleet import Program, fleet
-from mounting import FUSE, mounted
+from mounting import FUSE, mounted, mounts
 from remora import wait_for
 from shared_mounts import errno_of, read, write
 
@@ -107,6 +108,44 @@ class Leftovers(unittest.TestCase):
                 self.machine.unpublish(target)
                 successor("close")
                 self.assertEqual(successor("read", name), ((2, 3),))
+
+
+@mounts
+class SharedLog(unittest.TestCase):
+    """A job saves its checkpoint and appends to a log, to which another node has appended meanwhile."""
+
+    @classmethod
+    def setUpClass(cls):
+        cluster = cls.enterClassContext(remora.Cluster(1))
+        cls.voter, cls.node = cluster[1], cluster.add("cache", "--background-commit", "3600").start()
+        cls.node.wait_cluster()
+
+    def run_failing_job(self, log, script):
+        """`log` is the committed log, or None. Returns the volume's checkpoint afterwards."""
+        volume, top = next(NAMES), f"{self.node.directory}/job"
+        self.voter.cli("volume", "create", volume)
+        self.voter.cli("put", volume, "-", "/last.pt", input=b"old")
+        if log is not None:
+            self.voter.cli("put", volume, "-", "/log", input=log)
+
+        rival = shlex.join([remora.REMORA, "--socket", self.voter.socket, "put", "--force", volume, "-", "/log"])
+        job = f"cd {top} && printf new >last.pt && {script} && echo rival | {rival} && exit 143"
+        self.node.cli("run", "-v", f"{volume}:{top}:commit=auto", "--", "sh", "-c", job, check=143)
+
+        wait_for("nothing is set aside", lambda: b"lost+found" in self.voter.cli("ls", volume).stdout)
+        self.assertEqual(self.voter.cli("cat", volume, "/log").stdout, b"rival\n")
+        return self.voter.cli("cat", volume, "/last.pt").stdout
+
+    def test_a_conflict_in_the_log_spares_the_checkpoint(self):
+        for name, log in ("new", None), ("of several chunks, and not cached", b"a line of the log\n" * 150_000):
+            with self.subTest(name):
+                self.assertEqual(self.run_failing_job(log, "echo preempted >>log"), b"new")
+
+    def test_a_log_that_the_job_has_committed_itself_counts_too(self):
+        self.assertEqual(self.run_failing_job(None, "seq 1000 >log && sync . && printf newer >last.pt && echo end >>log"), b"newer")
+
+    def test_binary_records_keep_all_changes_together(self):
+        self.assertEqual(self.run_failing_job(b"header", r"printf '\001\002' >>log"), b"old")
 
 
 @NEEDS

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 import unittest
 
-from mounting import FUSE
+from mounting import FUSE, mounted
 from remora import REMORA, Api, ApiError, Cluster, free_ports, wait_for
 
 STRANGER = 54321
@@ -65,6 +65,19 @@ class Policy(unittest.TestCase):
         self.cli("commit", "logs", "--label", "work", "--group", "g", "--size", "1", "--rank", "0")
         self.assertEqual(self.users(), [(STRANGER, str(STRANGER))] * 5 + [(0, "root")])
         self.assertRegex(self.node.cli("log", "logs").stdout.decode(), f"(?s)[0-9a-f]{{32}}  {STRANGER} .*[0-9a-f]{{32}}  root ")
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_only_a_writer_can_have_the_changes_of_mounts_committed(self):
+        self.node.stop()
+        self.node.arguments += ["--background-commit", "3600"]
+        self.node.start().wait_cluster()
+
+        for volume, causes in ("weights", ["denied"]), ("secret", []), ("logs", []):
+            with mounted(self.node, volume) as top, self.connect_as_stranger() as api:
+                os.unlink(f"{top}/file")
+                self.assertEqual([mount["cause"] for mount in api.call("mount.publish", volume=volume)["mounts"]], causes)
+                self.assertEqual(self.node.cli("ls", volume).stdout, b"" if volume == "logs" else b"file\n")
+                self.node.cli("umount", top)
 
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_a_commit_of_a_mount_names_its_only_writer(self):

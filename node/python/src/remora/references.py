@@ -21,7 +21,7 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-from . import dependents, detached, fusermount
+from . import dependents, detached, fusermount, pending
 from .commits import warn_of_commit
 from .connection import Connection
 from .errors import Conflict, Error
@@ -100,6 +100,8 @@ class Reference:
 
         _held[self] = None
         self._check_working_directory()
+        if not has_joined:
+            pending.mention(self._socket, self._volume, self._options.get("sub", ""), self._view)
 
     def _borrow(self, mounts: list[dict[str, Any]]) -> bool:
         """Uses the mount that `remora run` or `remora mount` has made at the path, if there is one."""

@@ -5,6 +5,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 from typing import TYPE_CHECKING
 
+from . import pending
 from .entries import Tag
 from .errors import Invalid
 from .view import View, call
@@ -48,20 +49,23 @@ def at(self: Volume, version: str | datetime) -> Volume:
 
 
 def tag(self: Volume, name: str, *, force: bool = False, if_at: str | None = None) -> None:
-    """Saves the latest commit, or this handle's version, under a name. The tag copies no file data and excludes
-    uncommitted changes. Raises FileExistsError if the tag exists, unless `force` moves it. With `if_at`, the tag moves
-    only if its `source` or `log_entry` is still that; otherwise the call raises Conflict.
+    """Saves the latest commit, or this handle's version, under a name. The tag copies no file data. The finished
+    changes in this node's automatic mounts are committed first, and a warning names what the tag still lacks. Raises
+    FileExistsError if the tag exists, unless `force` moves it. With `if_at`, the tag moves only if its `source` or
+    `log_entry` is still that; otherwise the call raises Conflict.
 
         volume.tag("v7")
         volume.at("v7").tag("production", force=True)
         volume.at("v8").tag("production", force=True, if_at="v7")
     """
+    if if_at is not None and not force:
+        raise ValueError("`if_at` is for moving a tag, and needs `force=True`")
+
+    pending.publish(self._socket, self.name, "the tag")
     if if_at is None:
         call(self._socket, "tag.create", name=self.name, tag=name, force=force)
-    elif force:
-        call(self._socket, "tag.move", name=self.name, tag=name, if_at=if_at)
     else:
-        raise ValueError("`if_at` is for moving a tag, and needs `force=True`")
+        call(self._socket, "tag.move", name=self.name, tag=name, if_at=if_at)
 
 
 def tags(self: Volume) -> list[Tag]:

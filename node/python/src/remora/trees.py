@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from . import buckets, commits, entries, merges, origins
+from . import buckets, commits, entries, merges, origins, pending
 from .errors import Gone, Indeterminate, Invalid
 from .view import View, call
 
@@ -103,6 +103,8 @@ def clone(self: Volume, name: str, *, bucket: buckets.Choice = None, encrypt: bo
 
         experiment = remora.Volume.from_name("weights@v1").clone("experiment")
     """
+    if not self._view.held:  # A hold clones its own commit.
+        pending.publish(self._socket, self.name, "the clone", self._root)
     with _source(self, self) as source:
         source_id = source.attach()[1]
         try:

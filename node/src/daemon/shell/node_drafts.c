@@ -6,6 +6,7 @@
  * It also stays while a program has it open in a mount, so that the next node can go on serving it. */
 #include "daemon/shell/node_internal.h"
 
+#include "daemon/shell/node_losses.h"
 #include "daemon/shell/node_wipe.h"
 #include "replica/array.h"
 #include "replica/contents_draft.h"
@@ -52,6 +53,7 @@ static void log_lost_draft(const struct node *node, const struct replica_lost_wr
 
 static void report_lost(void *context, const struct replica_lost_write *lost)
 {
+    node_losses_note_file(context, lost->view, lost->path);
     if (lost->loss == REPLICA_LOSS_CONTENT) {
         node_log(NODE_LOG_ERROR, "write_lost",
                  "path=\"%.*s\" text=\"the data of this uncommitted file is missing from the disk; write it "
@@ -65,11 +67,24 @@ static void report_lost(void *context, const struct replica_lost_write *lost)
     log_lost_draft(context, lost);
 }
 
+static void report_undone(void *context, struct replica_view *view, uint64_t paths_n)
+{
+    node_losses_note_undone(context, view, paths_n);
+    node_log(NODE_LOG_WARNING, "removals_undone",
+             "view=\"%s\" paths=%llu text=\"these paths were removed or renamed after a write that is lost, "
+             "so they "
+             "are back\"",
+             replica_view_info(view)->options.label, (unsigned long long)paths_n);
+}
+
 /* The boot id is all zeros if it cannot be read. */
 static struct replica_recovery describe_recovery(struct node *node)
 {
-    struct replica_recovery recovery = {
-        .log = node->store->log, .contents = node->store->contents, .report = report_lost, .context = node};
+    struct replica_recovery recovery = {.log = node->store->log,
+                                        .contents = node->store->contents,
+                                        .report = report_lost,
+                                        .report_undone = report_undone,
+                                        .context = node};
     const int fd = open(BOOT_ID, O_RDONLY | O_CLOEXEC);
     if (fd >= 0 && read(fd, recovery.boot_id, sizeof recovery.boot_id) != sizeof recovery.boot_id)
         memset(recovery.boot_id, 0, sizeof recovery.boot_id);
@@ -272,6 +287,7 @@ bool node_drafts_are_removed(const struct node *node, uint64_t mark)
 void node_drafts_close(struct node *node)
 {
     free_unnamed(node->unnamed);
+    node_losses_close(node);
     replica_buffer_close(&node->lost_names);
     replica_buffer_close(&node->open_unnamed);
 }

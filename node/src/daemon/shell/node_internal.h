@@ -377,6 +377,7 @@ struct node {
     struct node_slow_commits slow_commits;
     struct replica_list lost;      /* node_lost.c */
     struct replica_list conflicts; /* node_conflicts.c */
+    struct replica_list losses;    /* node_losses.c */
     struct replica_unseen unseen;
     uint64_t lost_total; /* paths with a lost version, since the start */
 

@@ -89,6 +89,8 @@ void api_call_review_held_error(struct api_call *call, uint64_t next_ms);
 /* background.c */
 void background_sweep(struct node_api *api);  /* closes private views whose connection has gone */
 void background_commit(struct node_api *api); /* publishes what is dirty in AUTO views */
+/* Whether the timer may commit the view now, if it has changes. */
+bool background_may_commit(const struct node_api *api, const struct replica_view_info *info);
 void background_close(struct node_api *api);
 /* Why the last background commit of a view failed. NULL: it did not, or nothing is left to be published. */
 const char *background_problem(const struct node_api *api, const struct replica_view_info *info);

@@ -170,6 +170,17 @@ void background_sweep(struct node_api *api)
     }
 }
 
+bool background_may_commit(const struct node_api *api, const struct replica_view_info *info)
+{
+    struct node_mounts *mounts = node_get_mounts(api->node);
+
+    if ((info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_LOCKED)) || !node_publishes(api->node, info))
+        return false;
+    if (gossip_peer_behind(node_get_peer(api->node), &info->options.volume) != 0)
+        return false;
+    return mounts == NULL || !node_mounts_defer(mounts, &info->options.id);
+}
+
 void background_commit(struct node_api *api)
 {
     struct replica_views *views = gossip_peer_views(node_get_peer(api->node));
@@ -179,13 +190,8 @@ void background_commit(struct node_api *api)
     forget_published(api);
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        if (info->dirty > 0 && info->commit == REPLICA_COMMIT_NONE &&
-            !(info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_LOCKED)) &&
-            node_publishes(api->node, info) &&
-            gossip_peer_behind(node_get_peer(api->node), &info->options.volume) == 0 &&
-            !is_on_errand(api, &info->options.id) &&
-            (node_get_mounts(api->node) == NULL ||
-             !node_mounts_defer(node_get_mounts(api->node), &info->options.id)))
+        if (info->dirty > 0 && info->commit == REPLICA_COMMIT_NONE && !is_on_errand(api, &info->options.id) &&
+            background_may_commit(api, info))
             start_errand(api, &info->options.id, API_ERRAND_COMMIT, NULL);
     }
 }

@@ -37,6 +37,9 @@ void api_gc(struct api_call *call);
 /* conflicts.c */
 void api_conflicts(struct api_call *call);
 
+/* losses.c */
+void api_losses(struct api_call *call);
+
 /* lease.c */
 void api_lease_acquire(struct api_call *call);
 void api_lease_release(struct api_call *call);
@@ -117,6 +120,9 @@ void api_mount_create(struct api_call *call);
 void api_mount_remove(struct api_call *call);
 void api_mount_list(struct api_call *call);
 void api_mount_open_covered(struct api_call *call);
+
+/* mount_pending.c */
+void api_mount_pending(struct api_call *call); /* also mount.publish */
 
 /* view_open.c */
 void api_view_open(struct api_call *call);

@@ -109,9 +109,11 @@ static void report_omissions(struct api_call *call, const struct committing *com
     if (strcmp(unfinished, committing->former_unfinished.text) == 0)
         unfinished = "";
 
-    if (strcmp(directory, committing->former_aside.text) != 0)
-        api_pack_cstr(&call->result, "set_aside", directory);
-    else if (unfinished[0] != '\0')
+    const bool is_set_aside = strcmp(directory, committing->former_aside.text) != 0;
+    const bool has_only_logs = replica_view_leftover_state(view)->has_only_logs;
+    if (is_set_aside)
+        api_pack_cstr(&call->result, has_only_logs ? "logs_set_aside" : "set_aside", directory);
+    if ((!is_set_aside || has_only_logs) && unfinished[0] != '\0')
         api_pack_cstr(&call->result, "unfinished", unfinished);
 
     const bool is_explicit = !committing->is_automatic || committing->conditions.size > 0;

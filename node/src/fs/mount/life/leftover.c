@@ -72,6 +72,18 @@ static void log_aside(const struct node_mounts *mounts, const struct replica_vie
     const char *volume_name = volume == NULL ? "-" : volume->name;
     const char *advice = "";
 
+    if (leftover->has_only_logs) {
+        node_log(
+            NODE_LOG_WARNING, "leftovers_set_aside",
+            "volume=%s view=\"%s\" files=%zu directory=\"%.*s%s%s\" text=\"a mount that has ended had "
+            "appended "
+            "to logs that another writer has changed, so its versions of them are kept in that directory; "
+            "that does not affect its other changes\"",
+            volume_name, options->label, leftover->files_n, (int)leftover->parent_size, options->sub.text,
+            leftover->parent_size > 0 ? "/" : "", leftover->directory.text);
+        return;
+    }
+
     if (leftover->dropped_n > 0)
         node_log(NODE_LOG_ERROR, "leftovers_dropped",
                  "volume=%s view=\"%s\" files=%llu file=\"%s\" text=\"a mount that has ended had changed a "

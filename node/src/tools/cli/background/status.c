@@ -11,6 +11,7 @@
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/release.h"
 #include "tools/cli/background/service.h"
+#include "tools/cli/background/status_losses.h"
 #include "tools/cli/background/status_mounts.h"
 #include "tools/cli/background/summary.h"
 #include "tools/cli/background/survival.h"
@@ -88,6 +89,16 @@ static void note_other_release(const struct cli *cli, const struct background_su
         background_summary_add(notes, "%s; %s", note.text, note.advice);
 }
 
+/* Nothing can repair these losses, so they do not make the node count as unhealthy. */
+static void print_losses(const struct cli_value *losses)
+{
+    struct background_topic topic = {0};
+
+    background_status_losses_describe(losses, &topic);
+    if (topic.n > 0)
+        print_topic("destroyed", &topic);
+}
+
 static void print_screen(struct cli *cli, const struct background_state *state,
                          const struct background_summary *summary, const char *log)
 {
@@ -100,6 +111,7 @@ static void print_screen(struct cli *cli, const struct background_state *state,
     background_status_mounts_gather(cli, summary->mounts, &notes);
 
     print_health(summary);
+    print_losses(summary->losses);
     print_mounted(summary);
     if (notes.n > 0)
         print_topic("notes", &notes);
@@ -120,18 +132,18 @@ static void print_for_scripts(const struct cli *cli, struct background_summary *
     for (; n < summary->problems.n && n < BACKGROUND_SUMMARY_LINES; n++)
         problems[n] = summary->problems.lines[n];
 
-    cli_print_json(cli,
-                   FIELDS(field_bool("working", n == 0), field_texts("problems", problems, n),
-                          cli_value_pick(info, "name"), cli_value_pick(info, "version"),
-                          cli_value_pick(info, "pid"), cli_value_pick(info, "endpoint"),
-                          cli_value_pick(info, "data"), field_text("socket", cli->remora->path),
-                          field_text("log", log), cli_value_pick(summary->cluster, "members"),
-                          cli_value_pick(summary->mounts, "mounts"),
-                          field_uint("stale_tokens", summary->stale_tokens.n),
-                          field_uint("uncommitted", summary->uncommitted),
-                          field_uint("local_volumes", summary->local_volumes),
-                          field_uint("bucket_volumes", summary->bucket_volumes),
-                          field_or_nil(summary->weakest != NULL, field_uint("survives", summary->failures))));
+    cli_print_json(
+        cli,
+        FIELDS(field_bool("working", n == 0), field_texts("problems", problems, n),
+               cli_value_pick(info, "name"), cli_value_pick(info, "version"), cli_value_pick(info, "pid"),
+               cli_value_pick(info, "endpoint"), cli_value_pick(info, "data"),
+               field_text("socket", cli->remora->path), field_text("log", log),
+               cli_value_pick(summary->cluster, "members"), cli_value_pick(summary->mounts, "mounts"),
+               cli_value_pick(summary->losses, "losses"), field_uint("stale_tokens", summary->stale_tokens.n),
+               field_uint("uncommitted", summary->uncommitted),
+               field_uint("local_volumes", summary->local_volumes),
+               field_uint("bucket_volumes", summary->bucket_volumes),
+               field_or_nil(summary->weakest != NULL, field_uint("survives", summary->failures))));
 }
 
 static int explain_absence(const char *socket, pid_t background, const char *log)

@@ -346,6 +346,9 @@ int background_summary_gather(struct cli *cli, struct background_summary *summar
         return code;
     find_problems(summary);
 
+    /* An older node does not know the method. */
+    (void)cli_call_bare(cli->remora, "node.losses", NULL, -1, &summary->losses);
+
     /* The other calls would wait for the cluster. */
     if (!cli_value_has(summary->cluster, "cluster"))
         return 0;
@@ -365,6 +368,7 @@ void background_summary_close(struct background_summary *summary)
     cli_value_destroy(&summary->cluster);
     cli_value_destroy(&summary->mounts);
     cli_value_destroy(&summary->members);
+    cli_value_destroy(&summary->losses);
     summary->degraded = NULL;
     summary->weakest = NULL;
     summary->single = NULL;

@@ -2,6 +2,7 @@
 #include "tools/cli/checkout/generations.h"
 #include "tools/cli/get/get.h"
 #include "tools/cli/get/tree.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/output/format.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/path.h"
@@ -284,6 +285,8 @@ int cli_verb_checkout(struct cli *cli)
         code = cli_path(sub, &checkout.sub);
     if (code == 0)
         code = cli_connect_view(cli, checkout.volume, REMORA_READ_ONLY);
+    if (code == 0)
+        cli_pending_mention(cli, checkout.volume, checkout.sub.text, NULL);
     if (code == 0)
         code = find_root(&checkout, &root);
     if (code != 0) /* before anything is made beside DIR */

@@ -2,6 +2,7 @@
  * upload. Both walks see the same snapshot. */
 #include "client/json.h"
 #include "tools/cli/export/uploader.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/ignore.h"
 #include "tools/cli/paths/walk.h"
@@ -172,6 +173,8 @@ int cli_verb_export(struct cli *cli)
     int code = parse_export_words(&job, volume);
     if (code == 0)
         code = cli_ignore_init(cli, &job.ignore);
+    if (code == 0)
+        code = cli_pending_publish(cli, volume, job.source.text, "the export");
     if (code == 0)
         code = cli_connect_view(cli, volume, REMORA_READ_ONLY);
     if (code == 0)

@@ -1,4 +1,5 @@
 #include "tools/cli/files/copy.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/volume/bucket.h"
 
@@ -145,6 +146,8 @@ int cli_verb_volume_clone(struct cli *cli)
 {
     struct remora_view source;
     int code = cli_bucket_check_options(cli);
+    if (code == 0)
+        code = cli_pending_publish(cli, cli->args.words[0], NULL, "the clone");
     if (code == 0)
         code = cli_copy_open_source(cli, cli->args.words[0], &source);
     if (code != 0)

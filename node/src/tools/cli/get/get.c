@@ -10,6 +10,7 @@
 #include "tools/cli/get/replace.h"
 #include "tools/cli/get/tree.h"
 #include "tools/cli/mount/choice.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/output/format.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/path.h"
@@ -401,6 +402,8 @@ int cli_verb_get(struct cli *cli)
         code = cli_choice_view(cli, cli->args.words[0], NULL);
     else if (code == 0)
         code = cli_connect_view(cli, cli->args.words[0], REMORA_READ_ONLY);
+    if (code == 0 && cli_text(cli, "label") == NULL && cli_text(cli, "at") == NULL)
+        cli_pending_mention(cli, cli->args.words[0], get.remote.text, NULL);
     if (code == 0)
         code = stream ? get_remote(&get, true) : get_patiently(&get);
     cli_ignore_close(&get.ignore);

@@ -14,6 +14,7 @@
 #include "tools/cli/mount/dead.h"
 #include "tools/cli/mount/fusermount.h"
 #include "tools/cli/mount/options.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/mount/users.h"
 #include "tools/cli/patience.h"
 #include "tools/cli/view.h"
@@ -274,6 +275,10 @@ static int create(struct cli *cli, const struct target *target, int fd)
         cli_warn("this mount is writable, and \"ro\" is a directory in the volume; for a read-only mount: "
                  "remora mount --read-only %s %s",
                  target->volume, target->path);
+    if (error == 0) {
+        const struct replica_id view = cli_value_id(result, "view");
+        cli_pending_mention(cli, target->volume, target->sub, view.bytes);
+    }
     cli_value_destroy(&result);
     return error;
 }

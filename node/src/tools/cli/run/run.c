@@ -9,6 +9,7 @@
 #include "tools/cli/mount/group.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/mount/options.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/run/advice.h"
 #include "tools/cli/run/command.h"
 #include "tools/cli/run/enclosure.h"
@@ -212,8 +213,10 @@ static int open_place(struct run *run, size_t at)
     }
 
     place->is_open = error == 0;
-    if (error == 0)
+    if (error == 0) {
+        cli_pending_mention(run->cli, place->words.volume, place->words.sub, place->view.id);
         return 0;
+    }
     if (error == REMORA_E_NOTFOUND && place->words.sub[0] == '\0')
         return cli_fail(CLI_FAILED, "%s", remora_error(run->cli->remora));
     if (error == REMORA_E_DENIED && mount_options_publishes(&place->words.options))
@@ -368,6 +371,10 @@ static int publish_leftovers(struct run *run, struct run_place *place)
                         place->words.volume, cli_value_text(result, "set_aside"));
     else if (code == 0)
         cli_say(run->cli, "%s: published", place->words.volume);
+    if (code == 0 && cli_value_text(result, "logs_set_aside")[0] != '\0')
+        cli_warn("%s: another writer has changed logs to which the program had appended; the program's "
+                 "versions are in %s",
+                 place->words.volume, cli_value_text(result, "logs_set_aside"));
     if (code == 0 && cli_value_text(result, "unfinished")[0] != '\0')
         cli_warn("%s: the files that were still being saved keep their last version; the unfinished data "
                  "is in %s",

@@ -2,6 +2,7 @@
 #include "tools/cli/volume/tag.h"
 
 #include "replica/plural.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/volume/deploy.h"
 
 #include <string.h>
@@ -97,6 +98,12 @@ static int edit_tag(struct cli *cli)
     const struct field *params =
         FIELDS(CLI_VOLUME(cli, cli->args.words[0]), field_text("if_at", cli_text(cli, "if-at")),
                field_text("tag", cli->args.words[1]), field_bool("force", cli_flag(cli, "force")));
+
+    const int code =
+        cli_flag(cli, "delete") ? 0 : cli_pending_publish(cli, cli->args.words[0], NULL, "the tag");
+    if (code != 0)
+        return code;
+
     if (cli_deploy_is_awaited(cli))
         return tag_and_wait(cli, method, params);
     return cli_call_print(cli, method, params, tell_tagged);

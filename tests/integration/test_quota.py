@@ -2,6 +2,7 @@
 import contextlib
 import errno
 import os
+import subprocess
 import unittest
 
 import metrics
@@ -66,6 +67,10 @@ class Commands(unittest.TestCase):
             restart(node, current)
             node.cli("volume", "set", "v", "--quota", "2M")
             wait_for("the volume is counted", lambda: info(node)["quota_used"] == MIB + 3 * ENTRY)
+
+            node.stop()
+            refused = subprocess.run([PREVIOUS, "node", "--data", node.data, "--socket", node.socket], capture_output=True, timeout=remora.READY_S)
+            self.assertIn(b"was written by a newer version (format 9", refused.stderr)
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")

@@ -24,9 +24,10 @@
 
 #define NODE_STORE_VERSION     7 /* docs/internals/storage-format.md, "Versions" */
 #define NODE_STORE_VERSION_MIN 2 /* the first one that was released */
-/* A store gets this version only once it needs it, so that others can be rolled back. */
+/* A store gets these versions only once it needs them, so that others can be rolled back. */
 #define NODE_STORE_VERSION_CLOUD_BUCKETS 8
-#define NODE_STORE_VERSION_MAX           NODE_STORE_VERSION_CLOUD_BUCKETS
+#define NODE_STORE_VERSION_QUOTAS        9 /* also for freed volumes */
+#define NODE_STORE_VERSION_MAX           NODE_STORE_VERSION_QUOTAS
 #define NODE_STORE_CURVE_SIZE            32
 #define NODE_STORE_MESSAGE_HINT          "see docs/guides/damage.md, \"A damaged store\""
 

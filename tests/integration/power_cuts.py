@@ -3,19 +3,17 @@
 A killed process leaves its data in the page cache, so only this shows whether a node syncs what it acknowledges. It needs
 root, and a mount namespace that no other test uses."""
 import contextlib
-import fcntl
 import hashlib
 import os
 import pathlib
 import signal
-import struct
 import subprocess
 import uuid
 
 import judges
+import loop_disks
 import remora
 
-FS_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2  # as `xfs_io -x -c shutdown` sends it
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 DISK_SIZE = 2 << 30  # The image is sparse.
 FORMAT_OPTIONS = {"ext4": ["-qF", "-O", "encrypt", "-E", "lazy_journal_init=1"], "xfs": ["-q"]}
@@ -68,9 +66,7 @@ class Machine:
         subprocess.run(["mount", "-o", MOUNT_OPTIONS[self.file_system], self.image, self.disk], check=True)
 
     def shut_down_disk(self):
-        disk = os.open(self.disk, os.O_RDONLY)
-        fcntl.ioctl(disk, FS_IOC_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
-        os.close(disk)
+        loop_disks.shut_down(self.image, self.disk)
 
     def end_processes(self):
         """The programs that wait in the mount then get an error."""

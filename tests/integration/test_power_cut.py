@@ -8,9 +8,9 @@ import unittest
 
 import namespaces
 import remora
+from loop_disks import can_cut_power
 from mounting import mounts
 from shared_mounts import write
-from test_twin import can_cut_power
 from twin.machine import Machine
 
 MODEL = bytes(range(256)) * 8192  # two chunks

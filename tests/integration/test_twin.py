@@ -6,13 +6,13 @@
 A seed decides every step, but not the moments of the background commits."""
 # Labels: differential
 import os
-import shutil
 import subprocess
 import sys
 import unittest
 
 import namespaces
 import remora
+from loop_disks import can_cut_power
 from mounting import mounts
 
 AT_ONCE = 4 * len(os.sched_getaffinity(0))  # A seed mostly waits.
@@ -32,12 +32,6 @@ def start_worker(seeds: range, options: list[str]) -> subprocess.Popen:
     """Each worker has a cluster, and a mount namespace for its disk and its boot id."""
     environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.abspath(__file__)), "PATH": namespaces.PATH}
     return subprocess.Popen([*namespaces.WITHOUT_MOUNTS, sys.executable, "-m", "twin", *options, *map(str, seeds)], env=environment)
-
-
-def can_cut_power() -> bool:
-    if not os.access("/dev/loop-control", os.W_OK) or shutil.which("mkfs.ext4", path=namespaces.PATH) is None:
-        return False
-    return subprocess.run(["unshare", "--mount", "true"], capture_output=True, check=False).returncode == 0
 
 
 @mounts

@@ -1,18 +1,16 @@
 """A cache whose store is on a disk of its own. It needs a mount namespace that no other test uses."""
 import contextlib
 import ctypes
-import fcntl
 import os
 import pathlib
 import signal
-import struct
 import subprocess
 import uuid
 
+import loop_disks
 import remora
 
 PR_SET_CHILD_SUBREAPER = 36
-FS_IOC_SHUTDOWN, WITHOUT_FLUSH = 0x8004587D, 2
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 DISK_SIZE = 2 << 30  # The image is sparse.
 
@@ -58,19 +56,8 @@ class Machine:
         self.node.start().wait_cluster()
 
     def cut_power(self):
-        """The file system drops all that it has not written to the disk, including the end of its journal."""
-        disk = os.open(self.disk, os.O_RDONLY)
-        try:
-            # If the image were not mounted, the call would shut down the file system of the machine that runs the test.
-            if os.fstat(disk).st_dev not in (os.stat(device).st_rdev for device in self._find_loop_devices()):
-                raise RuntimeError(f"{self.image} is not mounted at {self.disk}")
-            fcntl.ioctl(disk, FS_IOC_SHUTDOWN, struct.pack("I", WITHOUT_FLUSH))
-        finally:
-            os.close(disk)
+        loop_disks.shut_down(self.image, self.disk)
         self._end_node()
-
-    def _find_loop_devices(self):
-        return subprocess.check_output(["losetup", "--noheadings", "--output", "NAME", "--associated", self.image], text=True).split()
 
     def _end_node(self):
         self.node.kill()
@@ -83,7 +70,7 @@ class Machine:
             self._end_keepers()
             if f" {self.disk} " in pathlib.Path("/proc/self/mounts").read_text():
                 subprocess.run(["umount", self.disk], capture_output=True, check=False)
-            return not self._find_loop_devices()
+            return not loop_disks.find_devices(self.image)
 
         remora.wait_for("the disk stays busy", is_released)
 

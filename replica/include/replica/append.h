@@ -3,7 +3,6 @@
 #define REPLICA_APPEND_H
 
 #include "replica/contents.h"
-#include "replica/entry.h"
 
 /* Fewer bytes are stored again, because sharing them would cost a file or a request. */
 #define REPLICA_APPEND_SHARED_MIN 2048
@@ -13,9 +12,8 @@
 bool replica_append_extends(struct replica_contents *contents, const struct replica_content_id *longer,
                             const struct replica_content_id *shorter, size_t *reads);
 
-/* Whether the file `longer` is the file `shorter`, followed by text or by nothing. Only its last chunk is examined for
- * text. The result is false for a draft, for any other kind of entry, and if the store lacks what is needed. */
-bool replica_append_adds_text(struct replica_contents *contents, const struct replica_entry *longer,
-                              const struct replica_entry *shorter);
+/* Reads a chunk, also of a derived content. Returns false if the store lacks it. */
+bool replica_append_read_chunk(struct replica_contents *contents, const struct replica_content_id *id,
+                               uint32_t index, struct replica_buffer *ret_data);
 
 #endif

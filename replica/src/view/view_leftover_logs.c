@@ -5,11 +5,70 @@
 
 #include "replica/append.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 #include "replica/mutant.h"
 #include "view/view_select.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
+
+/* Progress bars and colors need carriage returns, backspaces and escapes. */
+static bool is_text(const uint8_t *bytes, size_t from, size_t end)
+{
+    for (size_t i = from; i < end; i++)
+        if (bytes[i] < '\a' || (bytes[i] > '\r' && bytes[i] < ' ' && bytes[i] != '\033'))
+            return false;
+    return true;
+}
+
+static bool begins_with(const uint8_t *bytes, size_t n, const struct replica_blob *prefix)
+{
+    if (prefix->kind != REPLICA_BLOB_INLINE || prefix->size > n)
+        return false;
+    return prefix->size == 0 || memcmp(bytes, prefix->data, prefix->size) == 0;
+}
+
+static bool content_adds_text(struct replica_contents *contents, const struct replica_content_id *longer,
+                              const struct replica_entry *shorter, struct replica_buffer *chunk)
+{
+    const uint32_t last = replica_merkle_chunks(longer->length) - 1;
+    const uint64_t last_offset = (uint64_t)last * REPLICA_CHUNK_SIZE;
+    size_t reads = 0;
+
+    if (shorter->blob.kind == REPLICA_BLOB_CONTENT) {
+        if (!replica_append_extends(contents, longer, &shorter->blob.content, &reads))
+            return false;
+    } else if (!replica_append_read_chunk(contents, longer, 0, chunk) ||
+               !begins_with(chunk->data, chunk->size, &shorter->blob)) {
+        return false;
+    }
+
+    const size_t added_at = shorter->size > last_offset ? (size_t)(shorter->size - last_offset) : 0;
+    return replica_append_read_chunk(contents, longer, last, chunk) &&
+           is_text(chunk->data, added_at, chunk->size);
+}
+
+/* Whether the file `longer` is the file `shorter`, followed by text or by nothing. Only its last chunk is examined for
+ * text. The result is false for a draft, for any other kind of entry, and if the store lacks what is needed. */
+static bool adds_text(struct replica_contents *contents, const struct replica_entry *longer,
+                      const struct replica_entry *shorter)
+{
+    const struct replica_blob *blob = &longer->blob;
+    struct replica_buffer chunk = {0};
+
+    if (longer->kind != REPLICA_KIND_FILE || shorter->kind != REPLICA_KIND_FILE)
+        return false;
+    if (blob->kind == REPLICA_BLOB_INLINE)
+        return begins_with(blob->data, blob->size, &shorter->blob) &&
+               is_text(blob->data, shorter->blob.size, blob->size);
+    if (blob->kind != REPLICA_BLOB_CONTENT || blob->content.length == 0)
+        return false;
+
+    const bool adds = content_adds_text(contents, &blob->content, shorter, &chunk);
+    replica_buffer_close(&chunk);
+    return adds;
+}
 
 int replica_view_leftover_note_append(struct replica_view *view, struct replica_path path,
                                       struct replica_kv_batch *log)
@@ -74,7 +133,7 @@ static int check_appended_text(const struct search *search, const struct view_ch
     else if (change->newest.trace.is_appended)
         base.entry = (struct replica_entry){.kind = REPLICA_KIND_FILE, .blob.kind = REPLICA_BLOB_INLINE};
 
-    if (rv == 0 && !replica_append_adds_text(search->contents, &change->newest.entry, &base.entry))
+    if (rv == 0 && !adds_text(search->contents, &change->newest.entry, &base.entry))
         rv = REPLICA_E_NOTFOUND;
     replica_version_close(&base);
     return rv;

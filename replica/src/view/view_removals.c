@@ -169,8 +169,9 @@ static void note_directory(struct replica_view *view, struct replica_path full, 
     if (!view->removals.are_trailing)
         return;
 
-    /* No file can lie in both directories. */
-    if (directory->n > 0 && !replica_path_set_covers(directory, directory->n, full)) {
+    /* No save has begun in the last directory, and none can lie in both. */
+    if (directory->n > 0 && view->removals.later.n == 0 &&
+        !replica_path_set_covers(directory, directory->n, full)) {
         replica_view_removals_release(view, log);
         return;
     }

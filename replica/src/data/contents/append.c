@@ -62,59 +62,11 @@ bool replica_append_extends(struct replica_contents *contents, const struct repl
     return extends;
 }
 
-/* Text */
-
-/* Progress bars and colors need carriage returns, backspaces and escapes. */
-static bool is_text(const uint8_t *bytes, size_t from, size_t end)
+bool replica_append_read_chunk(struct replica_contents *contents, const struct replica_content_id *id,
+                               uint32_t index, struct replica_buffer *ret_data)
 {
-    for (size_t i = from; i < end; i++)
-        if (bytes[i] < '\a' || (bytes[i] > '\r' && bytes[i] < ' ' && bytes[i] != '\033'))
-            return false;
-    return true;
-}
-
-static bool begins_with(const uint8_t *bytes, size_t n, const struct replica_blob *prefix)
-{
-    if (prefix->kind != REPLICA_BLOB_INLINE || prefix->size > n)
-        return false;
-    return prefix->size == 0 || memcmp(bytes, prefix->data, prefix->size) == 0;
-}
-
-static bool content_adds_text(struct comparison *c, const struct replica_entry *shorter)
-{
-    const uint32_t last = replica_merkle_chunks(c->longer->length) - 1;
-    const uint64_t last_offset = (uint64_t)last * REPLICA_CHUNK_SIZE;
-    struct replica_buffer *chunk = &c->of_longer;
-
-    if (shorter->blob.kind == REPLICA_BLOB_CONTENT) {
-        if (!replica_append_extends(c->contents, c->longer, &shorter->blob.content, c->reads))
-            return false;
-    } else if (!read_piece(c, c->longer, (struct replica_piece){REPLICA_PIECE_CHUNK, 0}, chunk) ||
-               !begins_with(chunk->data, chunk->size, &shorter->blob)) {
-        return false;
-    }
-
-    const size_t added_at = shorter->size > last_offset ? (size_t)(shorter->size - last_offset) : 0;
-    return read_piece(c, c->longer, (struct replica_piece){REPLICA_PIECE_CHUNK, last}, chunk) &&
-           is_text(chunk->data, added_at, chunk->size);
-}
-
-bool replica_append_adds_text(struct replica_contents *contents, const struct replica_entry *longer,
-                              const struct replica_entry *shorter)
-{
-    const struct replica_blob *blob = &longer->blob;
     size_t reads = 0;
+    const struct comparison c = {.contents = contents, .reads = &reads};
 
-    if (longer->kind != REPLICA_KIND_FILE || shorter->kind != REPLICA_KIND_FILE)
-        return false;
-    if (blob->kind == REPLICA_BLOB_INLINE)
-        return begins_with(blob->data, blob->size, &shorter->blob) &&
-               is_text(blob->data, shorter->blob.size, blob->size);
-    if (blob->kind != REPLICA_BLOB_CONTENT || blob->content.length == 0)
-        return false;
-
-    struct comparison c = {.contents = contents, .longer = &blob->content, .reads = &reads};
-    const bool adds_text = content_adds_text(&c, shorter);
-    replica_buffer_close(&c.of_longer);
-    return adds_text;
+    return read_piece(&c, id, (struct replica_piece){REPLICA_PIECE_CHUNK, index}, ret_data);
 }

@@ -266,6 +266,13 @@ static void only_the_directories_of_the_save_are_no_change(void **state)
     assert_true(tick());
     assert_string_equal(published("old/shard"), "previous*1");
 
+    /* The writer is killed, and its retry chooses another directory. */
+    set_mark("new/rank/shard", REPLICA_VIEW_MARK_ABANDONED);
+    assert_int_equal(mkdir_at(*state, test.view, "retry"), 0);
+    begin_rewrite("retry/shard");
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "previous*1");
+
     assert_int_equal(mkdir_at(*state, test.view, "other"), 0);
     assert_true(tick());
     assert_string_equal(published("old/shard"), "-");

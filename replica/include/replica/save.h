@@ -42,15 +42,15 @@ struct replica_save {
     bool replaces : 1;   /* An earlier version has to be protected. */
     bool is_resumed : 1; /* The writer continues an abandoned file. */
     bool is_log : 1;
-    bool is_text : 1;       /* There are writes, and all were sequential text. */
-    bool is_binary : 1;     /* A write was not. */
-    bool has_line : 1;      /* A write has ended a line. */
-    bool may_be_closed : 1; /* The writer has closed a descriptor, and has not written since. */
+    bool is_text : 1;          /* There are writes, and all were sequential text. */
+    bool is_binary : 1;        /* A write was not. */
+    bool has_line : 1;         /* A write has ended a line. */
+    bool may_be_closed : 1;    /* The writer has closed a descriptor, and has not written since. */
     bool follows_removals : 1; /* replica_view_removals_begin_save; the caller sets it. */
     bool has_asked : 1;        /* The caller has called replica_view_removals_await, and sets this. */
-    bool is_awaited : 1;    /* Removals wait for the save, or did. */
-    bool is_torn : 1;       /* REPLICA_VIEW_MARK_TORN */
-    bool has_finished : 1;  /* A change is finished. The caller clears this, and releases the removals. */
+    bool is_awaited : 1;       /* Removals wait for the save, or did. */
+    bool is_torn : 1;          /* REPLICA_VIEW_MARK_TORN */
+    bool has_finished : 1;     /* A change is finished. The caller clears this, and releases the removals. */
 };
 
 struct replica_save_write {

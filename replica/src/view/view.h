@@ -115,7 +115,7 @@ struct view_limit {
         pending; /* the first generation that the replica had not applied at the last check; 0: unknown */
     uint32_t added[VIEW_LIMIT_BOUNDS + 1]; /* at least the names that these add; the last is for the volume */
     struct view_tally tallies[VIEW_LIMIT_TALLIES], applied;
-    bool is_waived; /* Data that is being saved must not be refused. */
+    bool is_waived;   /* Data that is being saved must not be refused. */
     uint64_t changes; /* of records, in this life */
 };
 /* Checks whether a new name at a whole path fits. Errors: LIMIT, CORRUPT, IO, NOMEM. */
@@ -192,7 +192,7 @@ struct replica_view {
     } killed;
     struct view_removals removals;
     struct replica_list moved_files; /* view_previous.c; the unfinished ones of the rename under way */
-    bool has_frozen_abandoned;     /* replica_view_unfinished_needs_condition */
+    bool has_frozen_abandoned;       /* replica_view_unfinished_needs_condition */
     unsigned finished_generations; /* begun for replica_view_unfinished_keep_finished since the last freeze */
     bool may_have_abandoned;       /* view_abandoned.c */
     uint64_t kept;                 /* replica_view_shared_kept */

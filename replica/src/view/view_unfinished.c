@@ -444,7 +444,7 @@ int view_unfinished_find_writers(struct replica_view *view, enum replica_commit_
 struct review {
     enum replica_commit_cause cause;
     const struct replica_view_writers *writers;
-    bool has_ended; /* the mount that has shown them */
+    bool has_ended;                    /* the mount that has shown them */
     struct replica_path_set continued; /* A living program is completing them. */
     struct replica_path_set staying, leaving;
 };

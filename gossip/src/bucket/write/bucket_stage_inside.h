@@ -54,10 +54,10 @@ struct stage {
     enum stage_phase phase;
     struct item *items; /* They do not move while any of them has an owner. */
     size_t n, capacity;
-    size_t at, kept;                                     /* the next item; SCANNING: how many stay */
-    uint64_t new_bytes;                                  /* of the items that stay, or of the offers so far */
-    bool has_doubtful, has_unconfirmed;                  /* among the items that stay */
-    struct replica_set supplies; /* of a commit's contents, as struct replica_closure_item */
+    size_t at, kept;                    /* the next item; SCANNING: how many stay */
+    uint64_t new_bytes;                 /* of the items that stay, or of the offers so far */
+    bool has_doubtful, has_unconfirmed; /* among the items that stay */
+    struct replica_set supplies;        /* of a commit's contents, as struct replica_closure_item */
     bool is_ahead;     /* The deps include an upload, and so perhaps claims that this node has not applied. */
     bool has_losses;   /* The catalog has lost contents. */
     bool has_deferred; /* Another stage is uploading one of them. */

@@ -445,9 +445,9 @@ void member_watch_receive_ack(struct gossip_member *member, const struct member_
 /* What supersedes what */
 struct member_source {
     struct replica_id store;
-    bool own;        /* said by the member itself */
-    bool vouches;    /* a voter, whose word on roles counts */
-    bool page;       /* from a comparison of everything: old news, perhaps */
+    bool own;     /* said by the member itself */
+    bool vouches; /* a voter, whose word on roles counts */
+    bool page;    /* from a comparison of everything: old news, perhaps */
 };
 int member_merge(struct gossip_member *member, struct member_claim *claim, const struct member_source *source,
                  uint64_t now_ms, struct gossip_update *update);

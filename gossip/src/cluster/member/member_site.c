@@ -18,8 +18,8 @@
 #define KEEPALIVE_PERIODS_MIN 2
 /* The interval grows by a period for so many members, so an anchor gets at most so many probes in one. */
 #define MEMBERS_PER_PERIOD 128
-#define DIALLED_PERIODS    5     /* after the start, by when a watcher should have dialled */
-#define GREETED_MAX        4     /* members that are considered for a greeting in one period */
+#define DIALLED_PERIODS    5 /* after the start, by when a watcher should have dialled */
+#define GREETED_MAX        4 /* members that are considered for a greeting in one period */
 
 /* Anchors */
 

@@ -64,7 +64,7 @@ struct committing {
     bool is_automatic;
     struct replica_view_aside_name former_aside, former_unfinished;
     struct replica_path_set abandoned; /* before the commit */
-    int code; /* of a conditional commit that has failed, and its reason */
+    int code;                          /* of a conditional commit that has failed, and its reason */
     struct replica_buffer reason;
     struct gossip_committed nothing; /* the answer, while its confirmation is committed */
     unsigned confirmations;          /* that were requested */

@@ -130,7 +130,7 @@ struct replica_volume {
     struct replica_secret secret;
     struct replica_vector durable; /* held, as of the last sync */
     struct replica_volume_ended ended;
-    uint64_t order_synced; /* places up to this are durable */
+    uint64_t order_synced;     /* places up to this are durable */
     struct quota_count *count; /* during replica_quota_count; else NULL */
     /* the log was cut, and records before its beginning are left to be removed */
     bool cleaning;

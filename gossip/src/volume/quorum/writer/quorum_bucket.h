@@ -19,11 +19,11 @@ struct bucket_stage_status {
     struct bucket_upload_progress progress;
     /* When it is done: */
     struct replica_vector deps; /* covers the locations on which the commit relies */
-    bool has_rest;      /* Some new data has to go to the voters. */
-    bool has_insisted;  /* A repetition would upload nothing more. */
-    int code;           /* of the upload that failed */
-    const char *reason; /* with a code; borrowed until the stage ends */
-    bool is_fatal;      /* The voters would rely on a doubtful location instead of fetching the data. */
+    bool has_rest;              /* Some new data has to go to the voters. */
+    bool has_insisted;          /* A repetition would upload nothing more. */
+    int code;                   /* of the upload that failed */
+    const char *reason;         /* with a code; borrowed until the stage ends */
+    bool is_fatal; /* The voters would rely on a doubtful location instead of fetching the data. */
 };
 
 /* bucket/bucket.h, bucket/write/bucket_conflicts.h and bucket/write/bucket_stage.h describe the functions. */

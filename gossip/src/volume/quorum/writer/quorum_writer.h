@@ -87,7 +87,7 @@ struct commit_upload {
     bool may_insist;                   /* If the voters have no space, another attempt may upload more. */
     const struct gossip_quorum *asker; /* Not NULL: it has asked a voter for conflicts. */
     bool is_repeating;                 /* The commit has ended, and that attempt follows. */
-    size_t supplied_offset; /* The ops before this byte are in `supplied`, with their supplies. */
+    size_t supplied_offset;            /* The ops before this byte are in `supplied`, with their supplies. */
     struct replica_buffer supplied;
     bool is_done;
 };

@@ -117,8 +117,8 @@ struct mount_inode_size {
 /* How programs write to a file (saves.h). */
 struct mount_inode_save {
     struct replica_save rules;
-    uint64_t handle;   /* of the writes of this save; 0: there are none; UINT64_MAX: several */
-    uint64_t open;     /* the handle to which its hold belongs; 0: unknown */
+    uint64_t handle; /* of the writes of this save; 0: there are none; UINT64_MAX: several */
+    uint64_t open;   /* the handle to which its hold belongs; 0: unknown */
     /* mount->saves.begun when this save began, and when the file was last locked exclusively; 0 after a restart */
     uint32_t number, locked_at;
     pid_t thread;      /* that has begun it; 0: unknown */

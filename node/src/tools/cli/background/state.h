@@ -36,7 +36,7 @@ struct background_state {
     char directory[PATH_MAX - BACKGROUND_NAME_SIZE];
     struct background_options remembered;
     char release[BACKGROUND_RELEASE_SIZE]; /* of the last start; "": unknown */
-    int lock; /* of command.lock, or -1 */
+    int lock;                              /* of command.lock, or -1 */
 };
 
 struct background_path {

@@ -213,6 +213,7 @@ struct view_move {
     size_t from_n, to_n, at_n;
     struct map_place place; /* in `at` */
     uint64_t records;       /* staged */
+    uint64_t newest_draft;  /* when it began (view_trace.h) */
     bool exchanges;         /* what `to` was becomes `from` … */
     bool returns;           /* … and is a directory, too, that has not been walked through yet */
     bool passed;            /* a commit was in flight when it began */

@@ -1,6 +1,7 @@
 /* Each step is a pass over the dirty records, which carry their positions (view_trace.h):
  *
- * 1. Each destroyed record is *vacated*: it becomes a tombstone that is certain to be undone.
+ * 1. Each destroyed record is *vacated*: it becomes a tombstone that is certain to be undone. Removals that have waited
+ *    for its save are undone at once, as if its writer had been killed.
  * 2. The renames that stay are *confirmed*: their records lose their positions.
  * 3. The *cut* is found, which is the position from which changes are undone.
  * 4. The new names of committed files are vacated. Other entries move back onto the tombstones that they have left.
@@ -15,6 +16,7 @@
 #include "replica/number.h"
 #include "replica/transaction.h"
 #include "view/view_trace.h"
+#include "view/view_unfinished.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -39,6 +41,7 @@ struct salvage {
     bool has_later_names;    /* A removal or a rename follows the cut. */
     struct discard *discards;
     size_t discards_n, discards_capacity;
+    struct replica_path_set destroyed;
     bool has_moved; /* in this pass */
     uint64_t undone_n;
 };
@@ -263,8 +266,12 @@ static int vacate_if_destroyed(struct salvage *salvage, const struct replica_tar
     salvage->cut = view_trace_earlier(salvage->cut, replica_max(record->trace.since, 1));
 
     int rv = vacate(salvage, name, record);
-    if (rv == 0 && name->target == REPLICA_TARGET_OBJECT)
-        rv = has_other_version(salvage->view, name, record, &has_other);
+    if (rv != 0)
+        return rv;
+    if (name->target == REPLICA_TARGET_PATH)
+        return replica_path_set_add(&salvage->destroyed, name->path);
+
+    rv = has_other_version(salvage->view, name, record, &has_other);
     return rv != 0 || has_other ? rv : vacate_links(salvage, &name->object);
 }
 
@@ -354,6 +361,33 @@ static int confirm_if_in_place(struct salvage *salvage, const struct replica_tar
     if (rv == 0)
         rv = each_below(salvage, record->trace.from, confirm_below, record);
     return rv != 0 ? rv : confirm(salvage, name, record);
+}
+
+static int confirm_removal(struct salvage *salvage, const struct replica_target_name *name,
+                           struct view_record *record, void *context)
+{
+    (void)context;
+
+    if (!record->tombstone || record->trace.order == 0 || record->trace.order == VACATED)
+        return 0;
+    return clear_order(salvage, name, record);
+}
+
+/* Symbolic links count as files here. */
+static bool is_staying_file(const struct view_record *record)
+{
+    return !record->tombstone && record->entry.kind != REPLICA_KIND_DIRECTORY && !is_arrival(record);
+}
+
+/* After `mv d d2; ln -s d2 d`, no path would reach an entry that came back below `d`. */
+static int confirm_below_file(struct salvage *salvage, const struct replica_target_name *name,
+                              struct view_record *record, void *context)
+{
+    (void)context;
+
+    if (name->target != REPLICA_TARGET_PATH || !is_staying_file(record))
+        return 0;
+    return each_below(salvage, name->path, confirm_removal, NULL);
 }
 
 /* 3. The cut */
@@ -569,17 +603,53 @@ static int uncover_arrival(struct salvage *salvage, const struct replica_target_
     return rv;
 }
 
+/* Whether a file that stays has taken the name of this directory, or of one above it. */
+static int is_shadowed(const struct salvage *salvage, struct replica_path path, bool *ret_is)
+{
+    struct view_record record = {0};
+    int rv = 0;
+
+    *ret_is = false;
+    while (path.size > 0 && !*ret_is && (rv == 0 || rv == REPLICA_E_NOTFOUND)) {
+        const struct replica_target_name name = view_name_of(path);
+        struct replica_path last;
+
+        rv = find_newest(salvage->view, &name, &record);
+        *ret_is = rv == 0 && is_staying_file(&record);
+        replica_path_split(name.path, &path, &last);
+    }
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A graft has no position, but it separates the generations before it from those after it. */
+static int undo_grafts(struct salvage *salvage)
+{
+    struct replica_view *view = salvage->view;
+
+    for (size_t i = view->grafts_n; i-- > 0;) {
+        const uint64_t generation = view->grafts[i]->generation;
+        bool must_stay;
+
+        const int rv = is_shadowed(salvage, view->grafts[i]->from, &must_stay);
+        if (rv != 0)
+            return rv;
+        if (!must_stay && generation > salvage->cut_generation)
+            view_graft_record_forget_between(view, generation, generation, salvage->log);
+    }
+    return 0;
+}
+
 static int undo_renames(struct salvage *salvage)
 {
-    int rv = 0;
     assert(salvage->cut_generation >= salvage->view->dirty_low);
 
     /* The records of an earlier release have no positions, and a graft must not be undone without its records. */
     if (!salvage->has_later_names)
         return 0;
 
-    /* A graft has no position, but it separates the generations before it from those after it. */
-    view_graft_record_forget_between(salvage->view, salvage->cut_generation + 1, UINT64_MAX, salvage->log);
+    int rv = undo_grafts(salvage);
 
     salvage->has_moved = true;
     for (unsigned pass = 0; rv == 0 && pass < MOVE_PASSES_MAX && salvage->has_moved; pass++) {
@@ -657,7 +727,11 @@ static int run_steps(struct salvage *salvage)
     if (rv != 0 || salvage->cut == 0)
         return rv;
 
-    rv = each_record(salvage, (struct walk){.visit = confirm_if_in_place, .only_newest = true});
+    rv = view_removals_undo(view, &salvage->destroyed, salvage->log, &salvage->undone_n);
+    if (rv == 0)
+        rv = each_record(salvage, (struct walk){.visit = confirm_if_in_place, .only_newest = true});
+    if (rv == 0)
+        rv = each_record(salvage, (struct walk){.visit = confirm_below_file, .only_newest = true});
     if (rv == 0)
         rv = find_cut(salvage);
     if (rv == 0)
@@ -692,6 +766,7 @@ int replica_view_salvage(struct replica_view *view, const struct replica_view_da
     view->views->log = stored;
     replica_transaction_end(&transaction);
     free(salvage.discards);
+    replica_path_set_close(&salvage.destroyed);
     if (rv == 0)
         *ret_undone_n = salvage.undone_n;
     return rv;

@@ -74,6 +74,7 @@ int view_stage_begin(struct replica_view *view, struct replica_path from, struct
     memcpy(move->at, from.text, from.size);
     move->from_n = move->at_n = from.size;
     move->to_n = to.size;
+    move->newest_draft = view->views->newest_draft;
     move->exchanges = other != NULL;
     move->returns = other != NULL && other->entry.kind == REPLICA_KIND_DIRECTORY;
     move->passed = view->info.commit != REPLICA_COMMIT_NONE;

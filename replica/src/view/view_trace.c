@@ -73,6 +73,17 @@ static bool is_carried(const struct replica_view *view, const struct view_trace_
     return replica_path_is_below(change->from, (struct replica_path){view->move->from, view->move->from_n});
 }
 
+static bool has_same_data(const struct replica_entry *a, const struct replica_entry *b)
+{
+    if (a->kind != b->kind || a->blob.kind != b->blob.kind)
+        return false;
+    if (a->blob.kind == REPLICA_BLOB_DRAFT)
+        return a->blob.draft == b->blob.draft;
+    if (a->blob.kind == REPLICA_BLOB_CONTENT)
+        return replica_content_id_equal(&a->blob.content, &b->blob.content);
+    return replica_bytes_compare(a->blob.data, a->blob.size, b->blob.data, b->blob.size) == 0;
+}
+
 static int trace_arrival(struct replica_view *view, const struct view_trace_change *change, uint64_t position,
                          struct view_trace_copy *copy)
 {
@@ -82,8 +93,11 @@ static int trace_arrival(struct replica_view *view, const struct view_trace_chan
     const int rv = view_record_find(view, &from, &source);
     if (rv == 0 && is_dirty(view, &source))
         copy->trace.since = view_trace_earlier(copy->trace.since, source.trace.since);
+
+    /* The second half of an exchange finds the first one's entry at its source. */
     const bool is_committed = rv != 0 || !view_record_is_uncommitted(view, source.generation);
-    const bool is_copy = is_committed || source.trace.is_copy;
+    const bool is_copy =
+        is_committed || (source.trace.is_copy && has_same_data(&source.entry, &change->record->entry));
     view_record_close(&source);
 
     /* The first hard link moves a file into an object, which is no rename. */
@@ -94,6 +108,15 @@ static int trace_arrival(struct replica_view *view, const struct view_trace_chan
         set_from(copy, change->from);
     }
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A staged rename is one change, although other views create drafts between its steps. */
+static uint64_t find_position(const struct replica_view *view, const struct view_record *record)
+{
+    const bool is_staged = view->move != NULL && record->generation == view->stage;
+    const uint64_t draft = is_staged ? view->move->newest_draft : view->views->newest_draft;
+
+    return replica_max(draft, 1); /* 0 stands for none. */
 }
 
 int view_trace_find(struct replica_view *view, const struct view_trace_change *change,
@@ -110,7 +133,7 @@ int view_trace_find(struct replica_view *view, const struct view_trace_change *c
         return 0;
 
     view->views->newest_draft = replica_max(view->views->newest_draft, draft);
-    const uint64_t position = replica_max(view->views->newest_draft, 1); /* 0 stands for none. */
+    const uint64_t position = find_position(view, record);
 
     if (record->tombstone) {
         trace->order = position;

@@ -1,6 +1,7 @@
 /* What remains of a view's changes after a power failure (replica/view_salvage.h). A file shows as its committed text, or
  * as the number of its draft. */
 #include "replica/condition.h"
+#include "replica/view_removals.h"
 #include "replica/view_salvage.h"
 #include "view_fixture.h"
 
@@ -267,7 +268,79 @@ static void a_tree_that_was_removed_or_moved_whole_comes_back(void **state)
     expect("b/ b/model=b b/old=b c/ c/model=c c/old=c ");
 }
 
+static void a_removal_that_has_waited_for_a_destroyed_save_is_undone(void **state)
+{
+    begin(state);
+    commit_file("ck1");
+
+    save("earlier", SYNCED);
+    remove_path("ck1");
+    save("ck2", UNSYNCED);
+    assert_true(replica_view_removals_begin_save(view, support_path("ck2"), &fixture->log));
+    assert_true(replica_view_removals_await(view, support_path("ck2"), &fixture->log));
+    assert_int_equal(done(fixture, 0), 0);
+
+    assert_int_equal(cut_power(), 1);
+    expect("ck1=ck1 earlier=2 ");
+}
+
 /* Renames */
+
+static void an_exchange_keeps_a_synced_file(void **state)
+{
+    begin(state);
+    commit_file("current");
+
+    save("log", UNSYNCED);
+    save("new", SYNCED);
+    assert_int_equal(exchange_by(fixture, view, "current", "new", 100), 0);
+
+    cut_power();
+    expect("current=3 new=current ");
+}
+
+static void nothing_returns_below_a_file(void **state)
+{
+    begin(state);
+    commit_checkpoint("a");
+
+    save("log", UNSYNCED);
+    move("a", "b");
+    save("a", SYNCED);
+
+    cut_power();
+    expect("a=3 b/ b/model=a b/old=a ");
+}
+
+static void nothing_returns_below_a_file_after_a_graft(void **state)
+{
+    begin(state);
+    commit_checkpoint("a");
+
+    save("log", UNSYNCED);
+    assert_int_equal(rename_by(fixture, view, "a", "b", 0 /* by a graft */), 0);
+    save("a", SYNCED);
+
+    cut_power();
+    expect("a=3 b/ b/model=a b/old=a ");
+}
+
+static void a_later_rename_does_not_split_a_graft(void **state)
+{
+    begin(state);
+    commit_checkpoint("a");
+    commit_file("other");
+
+    save("log", UNSYNCED);
+    assert_int_equal(rename_by(fixture, view, "a", "b", 0 /* by a graft */), 0);
+    assert_int_equal(mkdir_at(fixture, view, "b/tmp"), 0);
+    save("b/tmp/new", SYNCED);
+    move("b/tmp", "b/final");
+    remove_path("other");
+
+    cut_power();
+    expect("a/ a/model=a a/old=a b/ b/final/ b/final/new=3 other=other ");
+}
 
 static void a_surviving_file_stays_in_place(void **state)
 {
@@ -518,6 +591,11 @@ int main(void)
         TEST(a_destroyed_replacement_undoes_the_removals_beside_it),
         TEST(a_commit_in_flight_makes_no_difference),
         TEST(a_tree_that_was_removed_or_moved_whole_comes_back),
+        TEST(a_removal_that_has_waited_for_a_destroyed_save_is_undone),
+        TEST(an_exchange_keeps_a_synced_file),
+        TEST(nothing_returns_below_a_file),
+        TEST(nothing_returns_below_a_file_after_a_graft),
+        TEST(a_later_rename_does_not_split_a_graft),
         TEST(a_surviving_file_stays_in_place),
         TEST(a_rotation_for_a_destroyed_file_is_undone),
         TEST(a_renamed_file_survives_a_destroyed_write_to_it),

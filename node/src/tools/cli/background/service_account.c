@@ -100,8 +100,8 @@ static void cut_at_own_directory(char *path, uid_t user)
 static int give_directory(const char *given, uid_t user, bool root_may_have_written)
 {
     const char *owner = BACKGROUND_SERVICE_USER ":" BACKGROUND_SERVICE_USER;
-    char path[PATH_MAX], tree[PATH_MAX + 1];
-    struct stat status;
+    char path[PATH_MAX], tree[PATH_MAX + 1], from[sizeof "--from=+4294967295"];
+    struct stat status = {0};
     assert(given[0] != '\0');
 
     snprintf(path, sizeof path, "%s", given);
@@ -129,7 +129,12 @@ static int give_directory(const char *given, uid_t user, bool root_may_have_writ
     /* chown follows no link beneath the path, and the slash makes it follow the path itself. It changes the
      * directory after its contents, so an interrupted change is repeated. */
     snprintf(tree, sizeof tree, "%s/", path);
-    return background_service_host_run(COMMAND("chown", "-R", owner, tree));
+    if (is_users || status.st_uid == 0)
+        return background_service_host_run(COMMAND("chown", "-R", owner, tree));
+
+    /* Another user's store may have hard links to files that are not theirs to give away. */
+    snprintf(from, sizeof from, "--from=+%u", status.st_uid);
+    return background_service_host_run(COMMAND("chown", "-R", from, owner, tree));
 }
 
 /* Returns 0 or an errno. */

@@ -10,6 +10,7 @@
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -38,9 +39,28 @@ static bool read_descriptor(int fd, struct replica_buffer *out)
 
 /* Tools */
 
+/* While root acts as a user (account.h), that user can inspect its tools. They must not reach root's variables or
+ * terminal. They stay in the process group, so Ctrl-C still ends them. */
+static bool hide_root(void)
+{
+    uid_t real, effective, saved;
+
+    if (getresuid(&real, &effective, &saved) != 0)
+        return false;
+    if (effective == saved)
+        return true;
+
+    const int terminal = open("/dev/tty", O_RDONLY | O_CLOEXEC);
+    if (terminal >= 0 && ioctl(terminal, TIOCNOTTY) != 0)
+        return false;
+
+    const int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    return nothing >= 0 && dup2(nothing, STDIN_FILENO) >= 0 && clearenv() == 0;
+}
+
 static _Noreturn void become_tool(const char *const *words, int output)
 {
-    if (dup2(output, STDOUT_FILENO) >= 0 && dup2(output, STDERR_FILENO) >= 0 &&
+    if (hide_root() && dup2(output, STDOUT_FILENO) >= 0 && dup2(output, STDERR_FILENO) >= 0 &&
         setenv("PATH", SYSTEM_PATH, 1) == 0)
         execvp(words[0], (char *const *)words);
 

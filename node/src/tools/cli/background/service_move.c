@@ -10,7 +10,8 @@
 #include <unistd.h>
 
 #define STAGE_SUFFIX ".moving"
-#define STAGED_NAME  "/store"
+#define STAGED_NAME  "/store" /* the only store, which must never be removed */
+#define COPY_NAME    "/copy"
 
 struct move {
     const struct cli *cli;
@@ -22,8 +23,36 @@ struct move {
     bool is_copy;
 };
 
+static void name_paths(struct move *move, const char *target)
+{
+    snprintf(move->target, sizeof move->target, "%s", target);
+    for (size_t n = strlen(move->target); n > 1 && move->target[n - 1] == '/'; n--)
+        move->target[n - 1] = '\0';
+    snprintf(move->stage, sizeof move->stage, "%s" STAGE_SUFFIX, move->target);
+    snprintf(move->staged, sizeof move->staged, "%s" STAGED_NAME, move->stage);
+}
+
+int background_service_move_check_finished(const char *target)
+{
+    struct move move;
+    struct stat status;
+
+    name_paths(&move, target);
+    if (lstat(move.staged, &status) != 0)
+        return 0;
+    return cli_fail(
+        CLI_REFUSED,
+        "an interrupted --from-user has left a node's data in %s; move that directory back to where "
+        "the user's node had it, and repeat the command",
+        move.staged);
+}
+
 int background_service_move_check(const char *target)
 {
+    const int code = background_service_move_check_finished(target);
+    if (code != 0)
+        return code;
+
     /* rename(2) replaces exactly the directories that rmdir(2) removes. */
     if (rmdir(target) == 0 || errno == ENOENT)
         return 0;
@@ -38,11 +67,15 @@ static int stage_store(void *context)
     struct move *move = context;
     char contents[PATH_MAX + sizeof "/."];
 
+    if (access(move->stage, W_OK) != 0)
+        return cli_fail(CLI_DENIED, "%s cannot enter %s: %s", move->account->name, move->stage,
+                        strerror(errno));
     if (rename(move->source, move->staged) == 0)
         return 0;
 
     /* The store is on another file system, is a mount point, or is in a directory that the user cannot change. */
     move->is_copy = true;
+    snprintf(move->staged, sizeof move->staged, "%s" COPY_NAME, move->stage);
     cli_say(move->cli, "copying %s to %s", move->source, move->target);
     snprintf(contents, sizeof contents, "%s/.", move->source);
     return background_service_host_run(COMMAND("cp", "-a", "--reflink=auto", contents, move->staged));
@@ -68,7 +101,7 @@ static int remove_stage(const struct move *move)
 
 static int open_stage(const struct move *move)
 {
-    /* The source is whole, so whatever an earlier attempt has left is only a copy. */
+    /* The target has been checked, so whatever an earlier attempt has left is only a copy. */
     int code = remove_stage(move);
     if (code != 0)
         return code;
@@ -116,12 +149,7 @@ int background_service_move(const struct cli *cli, const struct background_accou
     assert(source[0] == '/');
     assert(target[0] == '/');
 
-    snprintf(move.target, sizeof move.target, "%s", target);
-    for (size_t n = strlen(move.target); n > 1 && move.target[n - 1] == '/'; n--)
-        move.target[n - 1] = '\0';
-    snprintf(move.stage, sizeof move.stage, "%s" STAGE_SUFFIX, move.target);
-    snprintf(move.staged, sizeof move.staged, "%s" STAGED_NAME, move.stage);
-
+    name_paths(&move, target);
     int code = open_stage(&move);
     if (code != 0)
         return code;
@@ -129,13 +157,17 @@ int background_service_move(const struct cli *cli, const struct background_accou
     code = background_account_act(account, stage_store, &move);
     if (code != 0) {
         (void)remove_stage(&move);
-        return cli_fail(code, "the node stays in %s; --data chooses a directory on a disk with more room",
-                        source);
+        return cli_fail(
+            code, "the node stays in %s; --data chooses another directory or disk for the service", source);
     }
 
     code = complete_move(&move);
-    if (code != 0 || !move.is_copy)
+    if (code != 0) {
+        (void)background_service_move_check_finished(target); /* It says where the store is. */
         return code;
+    }
+    if (!move.is_copy)
+        return 0;
 
     if (background_account_act(account, remove_original, &move) != 0)
         cli_warn("delete %s, because no node may run with that copy of the store", source);

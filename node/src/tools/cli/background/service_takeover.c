@@ -164,6 +164,17 @@ static int check_paths_are_given(const struct takeover *takeover)
     return 0;
 }
 
+/* The service could read its own secrets for the user. */
+static void drop_origin_options(struct takeover *takeover)
+{
+    const char *roots = background_options_get(&takeover->options, "origin-roots");
+
+    if (roots != NULL && !background_options_has(&takeover->given, "origin-roots"))
+        cli_warn("the service does not take over --origin-roots %s", roots);
+    background_options_unset(&takeover->options, "origin-roots");
+    background_options_unset(&takeover->options, "origin-private");
+}
+
 static int admit_user(struct takeover *takeover)
 {
     const char *rules = background_options_get(&takeover->options, "allow");
@@ -188,6 +199,7 @@ static int inherit_options(struct takeover *takeover)
 
     for (size_t i = 0; i < sizeof REPLACED / sizeof REPLACED[0]; i++)
         background_options_unset(&takeover->options, REPLACED[i]);
+    drop_origin_options(takeover);
 
     code = check_paths_are_given(takeover);
     if (code != 0)
@@ -361,7 +373,11 @@ int background_service_takeover(struct cli *cli, struct background_state *state)
     assert(state->is_service);
     assert(state->lock >= 0);
 
-    int code = background_account_find(cli_text(cli, "from-user"), &takeover.account);
+    /* An interrupted move has saved its target with the options. */
+    const char *last_target = background_options_get(&state->remembered, "data");
+    int code = last_target != NULL ? background_service_move_check_finished(last_target) : 0;
+    if (code == 0)
+        code = background_account_find(cli_text(cli, "from-user"), &takeover.account);
     if (code == 0)
         code = background_account_act(&takeover.account, read_users_node, &takeover);
     if (code == 0)

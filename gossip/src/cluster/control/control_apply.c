@@ -261,8 +261,8 @@ static struct effect free_volume(struct gossip_control *control, uint64_t index,
     volume.features |= GOSSIP_FEATURE_FREE_DELETED;
     control_copy_tell(control, &volume.configuration, update);
 
-    if (volume.bucket.erasure ==
-        GOSSIP_ERASURE_SCHEDULED) { /* The voters need their replicas to erase the objects. */
+    /* The voters need their replicas to erase the objects. */
+    if (volume.bucket.erasure == GOSSIP_ERASURE_SCHEDULED) {
         volume.bucket.erasure = GOSSIP_ERASURE_RUNNING;
         volume.index = index;
         write_change(control, &volume, update);

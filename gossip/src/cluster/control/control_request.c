@@ -578,6 +578,16 @@ static bool respects_quota(const struct gossip_principal *from, const struct con
     return true;
 }
 
+/* Freeing a deleted volume starts its scheduled erasure, which only a voter's credential may order. */
+static bool may_start_erasure(const struct gossip_principal *from, const struct control_proposal *proposal,
+                              const struct gossip_volume *volume)
+{
+    if (proposal->kind != CONTROL_FREE || volume == NULL ||
+        volume->bucket.erasure != GOSSIP_ERASURE_SCHEDULED)
+        return true;
+    return from->role == GOSSIP_ROLE_VOTER;
+}
+
 static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
 {
     if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
@@ -622,6 +632,7 @@ static bool admit_proposal(const struct gossip_control *control, const struct go
     const char *action =
         proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
     const bool is_permitted = may_propose(from, proposal) && respects_quota(from, proposal, volume) &&
+                              may_start_erasure(from, proposal, volume) &&
                               control_origin_may_propose(&control->registry, from, proposal);
     if (volume == NULL || action == NULL)
         return is_permitted;

@@ -223,8 +223,14 @@ static bool should_commit(struct api_call *call)
 
     if (!pending->publishes || view == NULL || !api_may(call, pending->volume, NODE_RIGHT_WRITE))
         return false;
-    if (!has_changes(replica_view_info(view)) || !background_may_commit(call->api, replica_view_info(view)))
+    if (!has_changes(replica_view_info(view)))
         return false;
+
+    if (!background_may_commit(call->api, replica_view_info(view))) {
+        snprintf(pending->failure, sizeof pending->failure,
+                 "that mount cannot commit now, because it is locked or its node is catching up");
+        return false;
+    }
     return node_space_refuses(api_node(call->api), false, pending->failure, sizeof pending->failure) == 0;
 }
 

@@ -219,7 +219,14 @@ static bool meet_new_node(struct supervisor *supervisor)
 
     syslog(LOG_NOTICE, "%s: the node has not resumed the mount, so it is mounted again", supervisor->path);
     supervisor->node = (struct stat){0};
-    return detach_mount(supervisor) && attach_mount(supervisor);
+    if (!detach_mount(supervisor))
+        return false;
+    if (attach_mount(supervisor))
+        return true;
+
+    syslog(LOG_ERR, "%s: cannot mount it again, so programs now see the plain directory: %m",
+           supervisor->path);
+    return false;
 }
 
 /* Returns false once the mount has gone. table: /proc/self/mountinfo, which signals each change (proc(5)). */

@@ -32,6 +32,7 @@ VALUES = {
     "keygen --name": "job --role cache --from {key}",
     "bench --seconds": "0.1", "keygen --expires": "1d --role cache --from {key}", "wait --volume": "v", "volume create --version": "1",
     "volume create --history": "1d", "volume create --free-history": "off", "volume set --history": "7d", "volume set --free-history": "on",
+    "volume create --quota": "1G", "volume set --quota": "1G", "volume gc --deleted": "--yes", "volume gc --yes": "--deleted",
     "volume gc --history": "v", "volume create --voters": "1", "volume voters --set": "{name}", "dashboard --hours": "1", "top --interval": "1", "top --sort": "size",
     "ls --local": "", "cat --offset": "1", "cat --length": "1", "put --exclude": "x", "put --exclude-from": "{at}/tree/f", "get --exclude": "x",
     "get --label": "{label}", "mount --preload": "--read-only",

@@ -10,7 +10,7 @@ import remora
 
 DOCS = os.path.join(os.path.dirname(__file__), "..", "..", "docs/reference/cli.md")
 VOLUME = {"name", "id", "version", "created_ms", "creator", "voters", "voters_wanted", "epoch", "phase", "next_voters", "deleted", "deleted_ms",
-          "features", "history_ms", "free_history", "require_encryption", "shared_tags", "audit", "bucket", "origin"}
+          "features", "history_ms", "free_history", "quota", "require_encryption", "shared_tags", "audit", "bucket", "origin"}
 COMMIT = {"token", "commit", "paths", "bytes", "saved_bytes", "whole_files", "whole_reason", "lost", "unseen"}
 COUNT = {"files", "directories", "bytes"}
 
@@ -55,7 +55,7 @@ class Json(unittest.TestCase):
         self.expect(["volumes", "more"], "volume", "list")
         put = self.expect(COMMIT | COUNT | {"excluded"}, "put", "v", local, "/d")
         self.assertEqual((put["files"], put["directories"], put["bytes"], put["paths"], put["lost"]), (2, 2, 1000, 6, []))
-        info = self.expect(VOLUME | {"size", "files", "directories", "inodes", "history_size", "retention", "log_size", "log_commits", "last_commit_ms", "state_hash", "lean", "kept", "damage", "voters_damage", "warnings", "bucket_status", "listing"}, "volume", "info", "v")
+        info = self.expect(VOLUME | {"size", "files", "directories", "inodes", "quota_used", "history_size", "retention", "log_size", "log_commits", "last_commit_ms", "state_hash", "lean", "kept", "damage", "voters_damage", "warnings", "bucket_status", "listing"}, "volume", "info", "v")
         self.assertEqual((info["files"], info["inodes"], info["size"]), (2, 4, 1000))
         got = self.expect({"path", "local", "excluded", "left_out"} | COUNT, "get", "v", "d", os.path.join(self.at, "got"))
         self.assertEqual((got["path"], got["files"], got["directories"], got["bytes"]), ("d", 2, 2, 1000))

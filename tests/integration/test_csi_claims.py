@@ -173,19 +173,16 @@ class Claims(unittest.TestCase):
 
         self.assertEqual((self.committed("/model"), self.committed("/result")), (b"whole", b"data"))
 
-    def test_a_pod_stays_while_its_commit_waits_for_the_rewrite_of_a_renamed_file(self):
+    def test_a_pod_does_not_wait_for_the_rewrite_of_a_renamed_file(self):
         self.voter.cli("put", self.volume, "-", "/model", input=b"whole")
         first, second = self.publish(), self.publish()
-        program = self.begin_rewrite(second, "model")
+        self.begin_rewrite(second, "model")
         os.rename(f"{second}/model", f"{second}/renamed")
         write(first, "result")
 
-        for _ in range(2):
-            self.assertRaisesRegex(Failure, "UNAVAILABLE.*another pod is rewriting", self.machine.unpublish, first)
-        program("close")
         self.machine.unpublish(first)
 
-        self.assertEqual(self.committed("/result"), b"data")
+        self.assertEqual((self.committed("/renamed"), self.committed("/result")), (b"whole", b"data"))
 
     def test_a_mount_outlives_its_first_pod_and_restarts(self):
         first, second = self.publish(), self.publish()

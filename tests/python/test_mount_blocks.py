@@ -194,16 +194,16 @@ def test_a_worker_starts_from_the_latest_commit_and_publishes_no_half_written_fi
         assert is_mounted(top)
 
 
-def test_a_worker_hears_if_its_commit_has_to_wait_for_a_rewrite(node, volume, top, caplog):
+def test_a_workers_commit_does_not_wait_for_a_rewrite(node, volume, top):
     node.cli("put", volume.name, "-", "/old", input=b"whole")
 
     with volume.mount(top), open(top / "old", "wb", buffering=0) as rewritten:
         rewritten.write(b"\0new")
         with volume.mount(top):
-            (top / "old").rename(top / "renamed")
+            subprocess.run(["mv", top / "old", top / "renamed"], check=True)
             (top / "output").write_text("result")
 
-        assert "are not committed yet" in caplog.text
+        assert committed(volume) == {"renamed": "whole", "output": "result"}
 
     assert committed(volume) == {"renamed": "\0new", "output": "result"}
 

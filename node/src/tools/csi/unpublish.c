@@ -203,7 +203,7 @@ static enum csi_status commit_kept(struct csi_call *call, const struct cli_value
         call, "view.commit", FIELDS(field_id("view", view.bytes), field_bool("automatic", true)));
     if (status != CSI_OK)
         return call->error == REMORA_E_NOTFOUND ? CSI_OK : fail_kept(call, call->text);
-    if (cli_value_bool(call->answer, "deferred"))
+    if (cli_value_bool(call->answer, "deferred")) /* only from a node of 0.6 */
         return fail_kept(call, "the commit waits for a file that another pod is rewriting");
     return CSI_OK;
 }

@@ -525,6 +525,14 @@ static void end_visits(struct node_mount *mount)
                  mount->path);
 }
 
+bool mount_session_is_disconnected(const struct node_mount *mount)
+{
+    assert(mount->state == MOUNT_LIVE);
+
+    struct pollfd connection = {.fd = mount->session != NULL ? fuse_session_fd(mount->session) : -1};
+    return poll(&connection, 1, 0) == 1 && (connection.revents & POLLERR) != 0;
+}
+
 int mount_session_pause(struct node_mount *mount)
 {
     bool is_free;

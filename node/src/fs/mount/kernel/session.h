@@ -23,6 +23,8 @@ void mount_session_leave(struct node_mount *mount);
 /* The threads are ended, and with them the connection: whoever has files open there is cut off. Answers that come
  * later reach nobody. */
 void mount_session_end(struct node_mount *mount);
+/* Whether the kernel has ended the connection of a live mount, which the loop may not have heard yet. */
+bool mount_session_is_disconnected(const struct node_mount *mount);
 /* Stops the threads and leaves the connection open. Errors: IO (a call into the kernel does not return). */
 int mount_session_pause(struct node_mount *mount);
 /* Takes over the last node's session, without serving it yet. fd is taken on success. Errors: NOMEM. */

@@ -585,7 +585,7 @@ static bool must_wait(struct node_mounts *mounts, const struct node_mount_reques
 
     mount_temporary_sweep(mounts);
     const struct node_mount *mount = mounts_find(mounts, request->path, false);
-    return mount != NULL && mount->state != MOUNT_LIVE;
+    return mount != NULL && (mount->state != MOUNT_LIVE || mount_session_is_disconnected(mount));
 }
 
 void node_mounts_add(struct node_mounts *mounts, const struct node_mount_request *request,

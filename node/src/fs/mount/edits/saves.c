@@ -474,7 +474,7 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint3
 static bool may_defer_search(struct node_mount *mount, const struct mount_inode *inode,
                              const struct replica_save *save)
 {
-    return !save->replaces && !save->is_awaited && node_now_ms() - save->began_ms < BRIEF_SAVE_MS &&
+    return !save->replaces && !save->follows_removals && node_now_ms() - save->began_ms < BRIEF_SAVE_MS &&
            count_writers(mount, inode) == 1;
 }
 

@@ -74,14 +74,15 @@ static bool may_grow(const uint8_t *frame)
 
 /* Some messages omit empty fields at their end, which must be there before another can follow. Each has one byte. */
 struct omission {
-    uint8_t start[FRAME_HEADER + 1], n, fields[2];
+    uint8_t start[FRAME_HEADER + 1], n, fields[3];
 };
 
 static struct omission find_omission(const uint8_t *frame, size_t n)
 {
     static const struct omission OMISSIONS[] = {
         {{GOSSIP_MODULE_SWARM, 7, 0x95}, 1, {0}},            /* WISH */
-        {{GOSSIP_MODULE_SWARM, 2, 0x97}, 2, {0, 0x90}},      /* MAP */
+        {{GOSSIP_MODULE_SWARM, 2, 0x97}, 3, {0, 0x90, 0}},   /* MAP */
+        {{GOSSIP_MODULE_SWARM, 2, 0x99}, 1, {0}},            /* MAP with a sketch */
         {{GOSSIP_MODULE_QUORUM, 40, 0x93}, 2, {0xc2, 0x90}}, /* SNAPSHOT_ASK */
         {{64 /* overview */, 2, 0x98}, 1, {0}},              /* SHEET */
     };

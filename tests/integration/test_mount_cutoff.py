@@ -11,16 +11,17 @@ from remora import Cluster, unmount_below, wait_for
 
 GOOD, HALF = b"\0good", b"\0half"
 
-# It removes the old checkpoints during the next save, and stalls until its input ends.
+# It removes the old checkpoints, begins the next save, and stalls until its input ends.
 ROTATION = r"""
 import pathlib, shutil, sys
 top = pathlib.Path(sys.argv[1])
 (top / "closed").write_bytes(b"\0good")
-log, save = (open(top / name, "wb", buffering=0) for name in ("log", "ck-3"))
+log = open(top / "log", "wb", buffering=0)
 log.write(b"step 3\n")
-save.write(b"\0half")
 shutil.rmtree(top / "ck-1")
 (top / "ck-2").unlink()
+save = open(top / "ck-3", "wb", buffering=0)
+save.write(b"\0half")
 print("saving", flush=True)
 sys.stdin.read()
 """
@@ -144,7 +145,10 @@ class Cutoff(unittest.TestCase):
 
     def test_the_removals_of_a_kept_mount_go_on_waiting(self) -> None:
         self.start("--keep-mounts", timer_s=1)
-        self.mount_and_begin_save()
+        top = self.enterContext(mounted(self.node, "v"))
+        self.node.cli("hold", top)  # No timer may come between the removals and the save.
+        self.begin_save(top)
+        self.node.cli("hold", "--release", top)
         wait_for("the closed file is not published", lambda: self.published("closed") == GOOD)
 
         self.assertEqual(self.node.stop(), 0)

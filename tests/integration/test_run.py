@@ -128,8 +128,12 @@ class Running(unittest.TestCase):
             silent = [start("success", ":commit=success", "echo >success"), start("auto", ":commit=auto", "echo >auto"),
                       start("log", "", "exec 3>log; echo >&3"), start("committed", "", f"echo >committed; {REMORA} -q commit .")]
             told = start("default", "", "echo >checkpoint")
-            self.assertTrue(select.select([told.stderr], [], [], 60 * SLOW)[0], "there is no notice")
-            self.assertRegex(told.stderr.readline(), b"only on this machine.*:commit=auto")
+
+            line = b"the latest commit of v lacks"  # A run begins by naming the changes of the others.
+            while b"the latest commit of v" in line:
+                self.assertTrue(select.select([told.stderr], [], [], 60 * SLOW)[0], "there is no notice")
+                line = told.stderr.readline()
+            self.assertRegex(line, b"only on this machine.*:commit=auto")
 
             for run in told, *silent:
                 self.assertNotIn(b"only on this machine", run.communicate()[1])

@@ -13,11 +13,13 @@
 struct edited {
     struct node_mount *mount;
     struct replica_buffer numbers;
+    bool has_path; /* An edit such as a hold changes none. */
 };
 
 static int add_path(void *context, struct replica_path path)
 {
     struct edited *edited = context;
+    edited->has_path = true;
     mount_inodes_names_reloaded(&edited->mount->inodes, &path, mount_inodes_now_ns());
     mount_inodes_cached_path(&edited->mount->inodes, path, &edited->numbers);
     return 0;
@@ -100,8 +102,10 @@ void mount_edited_tell(struct node_mount *mount, const struct replica_kv_batch *
     if (log != NULL && view != NULL) {
         (void)replica_view_reader_each_path(log, replica_view_info(view), add_path, &edited);
         mount_stale_find(mount, true);
+    }
 
-        /* The view leaves it to the mount to say when a draft is finished (replica/view_removals.h). */
+    /* The view leaves it to the mount to say when a draft is finished (replica/view_removals.h). */
+    if (edited.has_path) {
         pthread_mutex_lock(&mount->inodes.lock);
         mount->saves.has_finished_change = true;
         pthread_mutex_unlock(&mount->inodes.lock);

@@ -196,7 +196,9 @@ static void the_records_of_a_volume_and_a_view(void **state)
     replica_purge_repeat(volume, &fixture->log);
     volume->mark = (struct replica_volume_mark){.taken = true, .seq = 1, .last_commit_ms = 2};
     assert_int_equal(done(fixture, replica_volume_checkpoint_write(volume, &fixture->log)), 0);
-    assert_records(fixture->log_kv, "29d8b3d1b989468e");
+
+    /* This reference includes two later additions: the volume's usage, and the traces of the rename. */
+    assert_records(fixture->log_kv, "17fde45f6cdfc402");
     assert_records(fixture->map_kv, "3ab06d44dfbdcd96");
 }
 

@@ -94,6 +94,7 @@ class Mounts(remora.AloneTest):
 
                 self.assertEqual(write_until_refused(f"{top}/a"), (errno.EDQUOT, 2 * MIB))
                 wait_for("df shows a full volume", lambda: free() == 0)
+                self.assertIn(b"at its quota", self.node.cli("status", check=1).stdout)
                 self.assert_refused(write, f"{top}/b", b"")
                 self.assert_refused(os.mkdir, f"{top}/b")
                 self.assert_refused(os.symlink, "a", f"{top}/b")
@@ -115,6 +116,7 @@ class Mounts(remora.AloneTest):
                     os.remove(f"{top}/{name}")
                 self.node.cli("commit", top)
                 wait_for("df shows an empty volume", lambda: free() == 2 * MIB)
+                self.node.cli("status")
 
     def test_an_open_file_follows_the_quota(self):
         self.node.cli("volume", "set", "v", "--quota", "none")

@@ -8,7 +8,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define ESTIMATE_RECORDS_MAX 256 /* `df` is not worth more than about a millisecond of the loop. */
+#define ESTIMATE_RECORDS_MAX 256           /* `df` is not worth more than about a millisecond of the loop. */
+#define WRITE_BYTES          (1024 * 1024) /* With room for a usual write, only a larger allocation fails. */
 
 struct account {
     struct replica_link link;
@@ -18,6 +19,7 @@ struct account {
     uint64_t admitted;        /* all growth so far, modulo 2^64 */
     uint64_t unwritten;       /* the part of that which drafts may not show yet */
     uint64_t counted_changes; /* known.changes at the last count */
+    uint64_t refused;         /* loop only; the growth that was last refused, at most WRITE_BYTES, or 0 */
     bool have_drafts_changed; /* since the last count began */
 };
 
@@ -147,8 +149,13 @@ static int decide(struct file_quotas *quotas, struct replica_view *view, uint64_
     if (account == NULL || check_fit(quotas, account, growth, adds) == 0)
         return 0;
 
-    const int rv = count_changes(quotas, account, view);
-    return rv != 0 ? rv : check_fit(quotas, account, growth, adds);
+    int rv = count_changes(quotas, account, view);
+    if (rv == 0)
+        rv = check_fit(quotas, account, growth, adds);
+
+    if (rv == REPLICA_E_QUOTA)
+        account->refused = replica_min(growth, WRITE_BYTES);
+    return rv;
 }
 
 int file_quota_decide(struct node_file *file)
@@ -178,6 +185,18 @@ bool file_quota_estimate(struct node_files *files, const struct replica_id *id, 
     *ret_usage = account->bound == UINT64_MAX ? account->known.usage : account->bound;
     pthread_mutex_unlock(&quotas->lock);
     return true;
+}
+
+bool file_quota_is_exhausted(struct node_files *files, const struct replica_id *id)
+{
+    struct file_quotas *quotas = &files->quotas;
+    struct account *account = find_account(quotas, id);
+    if (account == NULL || account->refused == 0)
+        return false;
+
+    if (decide(quotas, replica_view_find(views_of(files), id), account->refused, false /* adds */) == 0)
+        account->refused = 0;
+    return account->refused > 0;
 }
 
 void file_quota_watch(struct node_files *files, const struct replica_id *view)

@@ -44,5 +44,7 @@ int file_quota_decide(struct node_file *file);
 /* Loop only. The usage of the view's volume with the view's changes, for `df`. It is an upper bound while these are many.
  * False: no quota applies. */
 bool file_quota_estimate(struct node_files *files, const struct replica_id *view, uint64_t *ret_usage);
+/* Loop only. Whether the quota has refused a change of the view, and there is still no room for it. */
+bool file_quota_is_exhausted(struct node_files *files, const struct replica_id *view);
 
 #endif

@@ -3,6 +3,7 @@
 #include "services/api/volume_origin.h"
 
 #include "daemon/audit/audit.h"
+#include "fs/files/file_quota.h"
 #include "fs/mount/life/temporary.h"
 #include "fs/mount/mount.h"
 #include "fs/mountd/client.h"
@@ -542,6 +543,8 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
                   mount->options->temporary &&
                       mount_temporary_is_referenced(node_get_mounts(api_node(call->api)), &mount->view));
     api_pack_bool(out, "deleted", volume == NULL || volume->deleted);
+    api_pack_bool(out, "at_quota",
+                  file_quota_is_exhausted(node_get_files(api_node(call->api)), &mount->view));
     api_pack_id(out, "view", &mount->view);
     api_pack_bool(out, "held", view->options.flags & REPLICA_VIEW_HELD);
     api_pack_uint(out, "dirty", mount->options->scratch ? 0 : view->dirty);

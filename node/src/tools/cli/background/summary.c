@@ -72,6 +72,13 @@ static void find_problems(struct background_summary *summary)
                                    "%s cannot be committed, because its volume was deleted; unmount it, "
                                    "unless you undelete the volume",
                                    cli_value_label(mount, "path"));
+    CLI_EACH (mount, summary->mounts, "mounts")
+        if (cli_value_bool(mount, "at_quota"))
+            background_summary_add(
+                problems,
+                "writes in %s fail, because its volume is at its quota; remove files, also any "
+                "lost+found-* that you do not need, or raise the quota",
+                cli_value_label(mount, "path"));
 }
 
 /* Mounts */

@@ -194,6 +194,13 @@ static bool can_wait(const struct replica_view *view, const struct replica_targe
     return replica_journal_database_size(name->path) == 0;
 }
 
+/* Other nodes have never seen this unfinished file, nor a previous version, so they cannot see its removal. */
+static bool is_invisible(const struct replica_view *view, const struct view_record *record)
+{
+    return record != NULL && view_unfinished_is_marked(view, record) && record->base_generation == 0 &&
+           replica_stamp_is_zero(&record->base) && record->origin.path.size == 0;
+}
+
 static bool has_draft(const struct view_record *record)
 {
     return !record->tombstone && record->entry.kind == REPLICA_KIND_FILE &&
@@ -224,8 +231,15 @@ void view_removals_note(struct replica_view *view, enum view_removals_event even
     const bool is_directory = !record->tombstone && record->entry.kind == REPLICA_KIND_DIRECTORY;
     assert(record->removal_round == 0);
 
+    if (event == VIEW_REMOVALS_REMOVE && is_invisible(view, beneath))
+        return;
+
     if (event == VIEW_REMOVALS_REMOVE && can_wait(view, name, beneath)) {
         record->removal_round = view->removals.round;
+
+        /* A save has begun in that directory, so the next one may lie anywhere. */
+        if (view->removals.later.n > 0)
+            replica_path_set_close(&view->removals.directory);
         forget_saves(view, log);
     } else if (event == VIEW_REMOVALS_WRITE && is_directory) {
         note_directory(view, name->path, log);

@@ -182,6 +182,13 @@ static void remove_file(size_t i)
 {
     const bool trails = !files[i].is_changed;
 
+    /* They have nothing at this name, so the removal is no change for them. */
+    if (files[i].hold == ABANDONED && files[i].published == 0 && files[i].finished == 0) {
+        files[i] = (struct oracle_file){0};
+        mount_remove(i);
+        return;
+    }
+
     if (!trails)
         finish_change();
     for (size_t other = 0; other < FILES_N; other++)

@@ -278,6 +278,30 @@ static void only_the_directories_of_the_save_are_no_change(void **state)
     assert_string_equal(published("old/shard"), "-");
 }
 
+static void a_save_after_the_next_removal_may_lie_in_another_directory(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    begin_rewrite("new/shard");
+    assert_int_equal(remove_at(*state, test.view, "run/model"), 0);
+    begin_rewrite("run/ck-2");
+
+    assert_true(tick());
+    assert_string_equal(published("run/model"), "good*1");
+}
+
+static void a_retry_may_remove_the_abandoned_file_before_its_save(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    begin_rewrite("run/ck-2");
+    set_mark("run/ck-2", REPLICA_VIEW_MARK_ABANDONED);
+    assert_int_equal(remove_at(*state, test.view, "run/ck-2"), 0);
+    begin_rewrite("run/ck-3");
+
+    (void)tick();
+    assert_string_equal(published("old/shard"), "previous*1");
+}
+
 static void a_rename_does_not_wait(void **state)
 {
     begin_rewrite("run/model");
@@ -516,6 +540,8 @@ int main(void)
         TEST_OF_VIEW(a_finished_save_is_committed_during_the_next_one),
         TEST_OF_VIEW(a_thawed_commit_leaves_the_rewrite_out_again),
         TEST_OF_VIEW(removals_wait_for_a_bounded_time),
+        TEST_OF_VIEW(a_save_after_the_next_removal_may_lie_in_another_directory),
+        TEST_OF_VIEW(a_retry_may_remove_the_abandoned_file_before_its_save),
         TEST_OF_VIEW(a_rename_does_not_wait),
         TEST_OF_VIEW(a_removal_goes_with_its_renamed_directory),
         TEST_OF_VIEW(an_abandoned_save_keeps_a_removed_file_whose_commit_is_in_flight),

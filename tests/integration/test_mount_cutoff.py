@@ -136,6 +136,8 @@ class Cutoff(unittest.TestCase):
         self.start()
         self.mount_and_begin_save()
 
+        # A write returns before the node has stored that removals wait for it. This request comes after that.
+        self.node.cli("mounts")
         crash(self.node)
         unmount_below(self.node.directory)
         self.node.start().wait_cluster()

@@ -98,7 +98,7 @@ class Case:
         return str(self.top / "fetched")
 
     def wait_for_arrival(self, expected):
-        """The job stands still meanwhile, with its log and its database open."""
+        """The job is paused meanwhile, with its log and its database open."""
         deadline = time.monotonic() + ARRIVAL_S
         while (loaded := ask(self.library.load, self.fetch())) != expected:
             assert time.monotonic() < deadline, f"another node loads {loaded} instead of {expected}"

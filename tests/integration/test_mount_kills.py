@@ -310,6 +310,15 @@ class Run(Saving):
         self.assertEqual((done.returncode, self.published("out")), (0, b"\0half"))
         self.assertIn(b"out is published as far as it was written", done.stderr)
 
+    def test_no_background_commit_sets_it_aside_while_the_run_is_slow_to_commit(self) -> None:
+        place = f"{self.top}-run"
+        script = 'sh -c \'exec >"$0/out"; printf "\\0half"; kill -9 $$\' "$0"; true'
+        # Each request of the run comes late, so the node's timer fires between the program's end and the commit.
+        slowly = ["strace", "-o", os.devnull, "-e", "trace=sendmsg", "-e", "inject=sendmsg:delay_enter=600ms"]
+
+        subprocess.run([*slowly, remora.REMORA, "--socket", self.node.socket, "run", "-v", f"v:{place}:commit=auto", "--", "sh", "-c", script, place], check=True)
+        self.assertEqual(self.published("out"), b"\0half")
+
     def test_a_pipeline_does_not_hide_the_crash_of_a_replacement(self) -> None:
         for mode in "commit=success", "commit=auto", "shared":
             self.commit_good(mode)

@@ -408,19 +408,15 @@ static int publish_finished(struct run *run, const struct run_place *place)
     return code;
 }
 
-/* Nobody has declared the files of a failed program complete. The unmount comes first, so that the node knows
- * that their writers are gone. */
-static int publish_after_failure(struct run *run, struct run_place *place)
-{
-    unmount(run, place);
-    return publish_finished(run, place);
-}
-
 static int publish_changes(struct run *run, struct run_place *place, bool has_succeeded)
 {
-    if (place->words.options.shared)
-        return publish_leftovers(run, place);
-    return has_succeeded ? publish(run, place) : publish_after_failure(run, place);
+    if (has_succeeded && !place->words.options.shared)
+        return publish(run, place);
+
+    /* Nobody has declared the remaining files complete. The unmount comes first, so that the node knows that
+     * their writers are gone. */
+    unmount(run, place);
+    return place->words.options.shared ? publish_leftovers(run, place) : publish_finished(run, place);
 }
 
 /* A commit without changes publishes nothing, but it reports stores into a mapping that the node has refused.
@@ -609,7 +605,7 @@ static void begin_steward(void *context, const struct command *command, pid_t pr
         return;
 
     stragglers_open(&run->stragglers, program, run->places[0].device);
-    if (run->stragglers.namespace < 0)
+    if (!stragglers_are_possible(&run->stragglers))
         return;
 
     /* Without its lock, another run could remove a mount point, and the mount would go with it. */
@@ -722,7 +718,11 @@ static int run_command(struct run *run)
     const struct stragglers_found found = stragglers_await(&run->stragglers, STRAGGLERS_WAIT_MS);
     if (found.n == 0)
         steward_dismiss(&run->steward);
-    stragglers_close(&run->stragglers);
+
+    /* The node takes the changes of a mount that has ended for those of a failed job, and its next background
+     * commit may set files aside. So the mounts of a successful program last until its commit. */
+    if (code != 0)
+        stragglers_close(&run->stragglers);
 
     if (has_run && run->n > 0)
         wait_for_node(run);
@@ -738,6 +738,7 @@ static int run_command(struct run *run)
         published = hand_over(run, &found, code == 0);
     } else {
         published = end_places(run, has_run, has_run && code == 0);
+        stragglers_close(&run->stragglers);
         leave_places(run);
     }
     return code != 0 ? code : published;

@@ -83,8 +83,7 @@ void stragglers_open(struct stragglers *stragglers, pid_t program, dev_t device)
 
     *stragglers = (struct stragglers){.namespace = -1, .device = device};
 
-    /* When the first process of a container exits, the kernel kills all others. */
-    if (getpid() == 1 || !read_process(program, &process) || !has_mount(program, device))
+    if (!read_process(program, &process) || !has_mount(program, device))
         return;
 
     snprintf(path, sizeof path, "/proc/%d/ns/mnt", (int)program);
@@ -99,13 +98,19 @@ void stragglers_close(struct stragglers *stragglers)
     stragglers->namespace = -1;
 }
 
+bool stragglers_are_possible(const struct stragglers *stragglers)
+{
+    /* When the first process of a container exits, the kernel kills all others. */
+    return stragglers->namespace >= 0 && getpid() != 1;
+}
+
 /* /proc lists processes by rising id, so the scan also meets the child of one that forks and exits meanwhile. */
 static struct stragglers_found find_all(const struct stragglers *stragglers)
 {
     struct stragglers_found found = {0};
     const struct dirent *entry;
 
-    DIR *processes = stragglers->namespace >= 0 ? opendir("/proc") : NULL;
+    DIR *processes = stragglers_are_possible(stragglers) ? opendir("/proc") : NULL;
     if (processes == NULL)
         return found;
 

@@ -31,6 +31,8 @@ void stragglers_open(struct stragglers *stragglers, pid_t program, dev_t device)
 /* The mounts end when this has been called in every process, and no straggler is left. */
 void stragglers_close(struct stragglers *stragglers);
 
+/* Whether any could be found. */
+bool stragglers_are_possible(const struct stragglers *stragglers);
 /* Returns those that are left after timeout_ms, or earlier if none is. A running program counts as one. */
 struct stragglers_found stragglers_await(const struct stragglers *stragglers, uint32_t timeout_ms);
 /* Waits until the process that was found first has ended, or timeout_ms has passed. *found is then current,

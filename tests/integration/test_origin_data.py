@@ -174,22 +174,24 @@ class OneNode(Case):
         self.bucket.fault = lambda *_: refusal(404, "NoSuchKey")
         self.check(self.voter, files)
 
-    @staticmethod
-    def shuffle_half(files: dict[str, bytes]) -> dict[str, bytes]:
-        """In random order, every second file looks like the start of an epoch."""
-        half = list(files.items())[::2]
-        return dict(random.Random(1).sample(half, len(half)))
+    def begin_epoch(self, files: dict[str, bytes]) -> None:
+        """Reads every second file in random order. The view stays open, because prefetching ends with its reader."""
+        half = list(files)[::2]
+        api = self.enterContext(self.voter.api())
+        view = api.view(self.volume, read_only=True)
+        for name in random.Random(1).sample(half, len(half)):
+            self.assertTrue(api.read(view, name) == files[name], name)
 
     def test_small_files_are_prefetched(self):
         files = self.create(**{f"d/{i}": noise(5000) for i in range(150)})
-        self.check(self.voter, self.shuffle_half(files))
+        self.begin_epoch(files)
         remora.wait_for("the others are downloaded once", lambda: self.copies(files) == 1)
 
     def test_prefetching_continues_after_archived_and_changed_objects(self):
         files = self.create(**{f"d/{i}": noise(5000) for i in range(300)})
         faults = {"17": refusal(403, "InvalidObjectState"), "57": refusal(404, "NoSuchKey"), "77": refusal(404, "NoSuchKey")}
         self.bucket.fault = lambda request, response: faults.get(request.target[-2:], response)
-        self.check(self.voter, self.shuffle_half(files))
+        self.begin_epoch(files)
         remora.wait_for("the others are requested", lambda: self.copies(files) >= 1)
 
     @remora.full("it waits for retries")

@@ -268,7 +268,8 @@ struct view_record {
     /* Its content was one of the volume's when this was written, or of a commit that may have been minted:
      * others have it, whatever is lost here */
     bool kept;
-    uint64_t base_generation; /* not 0: the base is what this own generation becomes */
+    /* Not 0: the base is what this own generation becomes. If `base` is set too, that generation removes it. */
+    uint64_t base_generation;
     struct replica_stamp base;
     /* Not 0: it is a write (replica/view_shared.h), and this is one more than the snapshot of the file's first write. */
     uint64_t write_since;
@@ -279,6 +280,13 @@ struct view_record {
     struct entry_trace trace;
     struct replica_entry entry;
 };
+
+/* Whether the path was created again while its removal was in a commit. */
+static inline bool view_record_follows_removal(const struct view_record *record)
+{
+    return record->base_generation != 0 && !replica_stamp_is_zero(&record->base);
+}
+
 /* Whether the records of that generation are certainly in no commit yet. */
 bool view_record_is_uncommitted(const struct replica_view *view, uint64_t generation);
 void view_record_init(struct view_record *record);
@@ -607,6 +615,10 @@ bool view_own_cover(struct view_commit *own, size_t *n, uint64_t *floor,
 int view_own_load(struct replica_view *view);
 /* The stamp under which a committed generation was published; zero if a snapshot covers it. */
 int view_own_stamp(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp);
+/* The version that a record replaces, by its stamp; zero if there is none. The record must not depend on
+ * one that is dirty. */
+int view_own_base(const struct replica_view *view, const struct view_record *record,
+                  struct replica_stamp *ret_base);
 /* Deletes the records of commits that lie at or below the floor, about max; *ret_left: there are more. */
 int view_own_forget(const struct replica_view *view, size_t max, struct replica_kv_batch *log,
                     bool *ret_left);

@@ -110,15 +110,9 @@ static int resolve_base(const struct replica_view *view, const struct view_recor
                         struct replica_stamp *ret_base)
 {
     assert(view->info.commit != REPLICA_COMMIT_NONE);
-    if (record->base_generation == 0)
-        *ret_base = record->base;
-    else if (record->base_generation >= view->last.low && record->base_generation <= view->last.high)
-        *ret_base = view->last.stamp;
-    else if (record->base_generation < view->frozen.low) /* one of the parts before */
-        return view_own_stamp(view, record->base_generation, ret_base);
-    else
+    if (record->base_generation >= view->frozen.low && !view_record_follows_removal(record))
         return REPLICA_E_AGAIN; /* that commit was thawed, and is in this one */
-    return 0;
+    return view_own_base(view, record, ret_base);
 }
 
 /* Of what was dirty together, parts may have been committed since: the rest builds on them. */

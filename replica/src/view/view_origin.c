@@ -35,7 +35,8 @@ static int trace_snapshot(struct replica_view *view, struct replica_path path,
 static int trace_record(const struct replica_view *view, struct replica_path path,
                         const struct view_record *record, struct view_origin_copy *ret_copy)
 {
-    const uint64_t generation = is_uncommitted(view, record) ? record->base_generation : record->generation;
+    const uint64_t base_generation = view_record_follows_removal(record) ? 0 : record->base_generation;
+    const uint64_t generation = is_uncommitted(view, record) ? base_generation : record->generation;
     struct replica_stamp stamp = record->base;
     const int rv =
         generation > 0 ? view_own_stamp(view->now != NULL ? view->now : view, generation, &stamp) : 0;

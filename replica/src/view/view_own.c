@@ -127,6 +127,30 @@ int view_own_stamp(const struct replica_view *view, uint64_t generation, struct 
                : 0;
 }
 
+int view_own_base(const struct replica_view *view, const struct view_record *record,
+                  struct replica_stamp *ret_base)
+{
+    const uint64_t generation = record->base_generation;
+
+    *ret_base = record->base;
+    if (generation == 0)
+        return 0;
+
+    /* A condition would miss the removed version, and take the view's own commit for a rival's. */
+    if (view_record_follows_removal(record)) {
+        if (generation < view->dirty_low && !view_record_is_frozen(view, generation))
+            *ret_base = (struct replica_stamp){0};
+        return 0;
+    }
+
+    assert(generation < view->dirty_low);
+    if (generation < view->last.low || generation > view->last.high)
+        return view_own_stamp(view, generation, ret_base);
+
+    *ret_base = view->last.stamp;
+    return 0;
+}
+
 int view_own_forget(const struct replica_view *view, size_t max, struct replica_kv_batch *log, bool *ret_left)
 {
     struct map_key key;

@@ -289,6 +289,29 @@ static int find_removed(const struct replica_view *view, const struct replica_ta
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* The removal may still be thawed, so the record keeps the removed version as its base until then. */
+static int follow_removal(struct replica_view *view, const struct replica_target_name *name,
+                          const struct view_record *removal, struct view_record *record)
+{
+    struct replica_stamp removed;
+    assert(view_record_is_frozen(view, removal->generation));
+
+    int rv = removal->derived ? view_graft_derived_base(view, name, removal->generation, record)
+                              : find_removed(view, name, removal, record);
+
+    /* A graft can leave the question to another record of its commit. */
+    if (rv != 0 || record->base_generation >= view->frozen.low)
+        return rv;
+
+    rv = view_own_base(view, record, &removed);
+    if (rv != 0)
+        return rv;
+
+    record->base = removed;
+    record->base_generation = replica_stamp_is_zero(&removed) ? 0 : removal->generation;
+    return 0;
+}
+
 /* What lives beneath a new record is its base; a removal does not. The op list finds its base whether what is
  * staged is committed before what is dirty, or together with it. */
 int view_record_set_base(struct replica_view *view, const struct replica_target_name *name,
@@ -297,8 +320,7 @@ int view_record_set_base(struct replica_view *view, const struct replica_target_
     const bool frozen = view_record_is_frozen(view, beneath->generation),
                dirty = beneath->generation >= view->dirty_low;
     if (frozen && beneath->tombstone)
-        return beneath->derived ? view_graft_derived_base(view, name, beneath->generation, record)
-                                : find_removed(view, name, beneath, record);
+        return follow_removal(view, name, beneath, record);
     if (frozen || (dirty && generation == view->stage && !beneath->tombstone)) {
         record->base_generation = beneath->generation;
     } else if (dirty && beneath->derived) {

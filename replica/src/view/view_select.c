@@ -25,16 +25,12 @@ static int add_record(struct view_change *change, const struct view_record *reco
     change->is_write = change->is_write && record->write_since != 0;
     if (record->write_since != 0)
         change->write_since = record->write_since;
-    if (change->has_base || record->base_generation >= view->dirty_low)
+    if (change->has_base)
+        return 0;
+    if (record->base_generation >= view->dirty_low && !view_record_follows_removal(record))
         return 0;
     change->has_base = true;
-    change->base = record->base;
-    if (record->base_generation == 0)
-        return 0;
-    change->base = view->last.stamp;
-    return record->base_generation >= view->last.low && record->base_generation <= view->last.high
-               ? 0
-               : view_own_stamp(view, record->base_generation, &change->base);
+    return view_own_base(view, record, &change->base);
 }
 
 int view_select_read_change(struct view_change *change, uint64_t *ret_oldest)

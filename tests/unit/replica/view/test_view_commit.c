@@ -56,6 +56,86 @@ static void bases_follow_the_views_own_commits(void **state)
     assert_int_equal(lost, 0);
 }
 
+static int count_based_op(void *context, const struct replica_op *op)
+{
+    *(size_t *)context += !replica_stamp_is_zero(&op->base);
+    return 0;
+}
+
+/* Publishes the view's changes, and returns how many of them replace a version. */
+static size_t commit_and_count_bases(struct fixture *fixture, struct replica_view *view)
+{
+    struct replica_buffer ops = {0};
+    struct replica_delta delta;
+    size_t n = 0;
+
+    assert_int_equal(freeze(fixture, view), 0);
+    build_delta(fixture, view, &ops, &delta);
+    assert_int_equal(replica_ops_each(delta.ops, delta.ops_size, count_based_op, &n), 0);
+    replica_buffer_close(&ops);
+
+    publish(fixture, view);
+    return n;
+}
+
+/* A file is created again while its removal is in flight. If it kept the removed version as its base, a
+ * conditional commit would lose against the view's own removal. */
+static void a_file_that_follows_its_removal_has_a_base_only_after_a_thaw(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+    assert_int_equal(mkdir_at(fixture, view, "d"), 0);
+    assert_int_equal(put(fixture, view, "d/f", "first"), 0);
+    commit(fixture, view);
+
+    for (int way = 0; way < 8; way++) {
+        const bool is_thawed = way & 1, is_reloaded = way & 2, moves_directory = way & 4;
+        char away[] = {(char)('0' + way), '\0'};
+
+        assert_int_equal(rename_at(fixture, view, moves_directory ? "d" : "d/f", away), 0);
+        assert_int_equal(freeze(fixture, view), 0);
+        if (moves_directory)
+            assert_int_equal(mkdir_at(fixture, view, "d"), 0);
+        assert_int_equal(put(fixture, view, "d/f", "next"), 0);
+        assert_int_equal(write_at(fixture, view, "d/f", "again"), 0);
+
+        if (is_thawed)
+            assert_int_equal(done(fixture, replica_view_commit_thaw(view, &fixture->log)), 0);
+        else
+            publish(fixture, view);
+        if (is_reloaded)
+            reload(fixture, view);
+        view = restart(fixture, view);
+
+        assert_int_equal(commit_and_count_bases(fixture, view) > 0, is_thawed);
+        assert_int_equal(lost_versions(fixture), 0);
+    }
+}
+
+/* Otherwise the second removal would be published, and take away what another writer has put there since. */
+static void a_name_that_is_used_again_during_its_removal_is_removed_once(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0), *other = open_view(fixture, 2, "", 0);
+    assert_int_equal(put(fixture, view, "tmp", "first"), 0);
+    commit(fixture, view);
+
+    assert_int_equal(rename_at(fixture, view, "tmp", "saved"), 0);
+    assert_int_equal(freeze(fixture, view), 0);
+    assert_int_equal(put(fixture, view, "tmp", "second"), 0);
+    assert_int_equal(rename_at(fixture, view, "tmp", "saved"), 0);
+    publish(fixture, view);
+
+    reload(fixture, other);
+    assert_int_equal(put(fixture, other, "tmp", "theirs"), 0);
+    commit(fixture, other);
+    commit(fixture, view);
+
+    reload(fixture, view);
+    assert_string_equal(shown(view, "saved"), "second*1");
+    assert_string_equal(shown(view, "tmp"), "theirs*1");
+}
+
 static void drafts_become_contents(void **state)
 {
     struct fixture *fixture = *state;
@@ -586,6 +666,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_failed_commit_changes_nothing),
         TEST(bases_follow_the_views_own_commits),
+        TEST(a_file_that_follows_its_removal_has_a_base_only_after_a_thaw),
+        TEST(a_name_that_is_used_again_during_its_removal_is_removed_once),
         TEST(drafts_become_contents),
         TEST(a_draft_that_is_as_before_is_committed),
         TEST(a_commit_looks_at_its_own_records),

@@ -315,9 +315,21 @@ class Run(Saving):
         script = 'sh -c \'exec >"$0/out"; printf "\\0half"; kill -9 $$\' "$0"; true'
         # Each request of the run comes late, so the node's timer fires between the program's end and the commit.
         slowly = ["strace", "-o", os.devnull, "-e", "trace=sendmsg", "-e", "inject=sendmsg:delay_enter=600ms"]
+        environment = os.environ | {"REMORA_SOCKET": self.node.socket, "LSAN_OPTIONS": "detect_leaks=0"}  # The leak check needs ptrace.
 
-        subprocess.run([*slowly, remora.REMORA, "--socket", self.node.socket, "run", "-v", f"v:{place}:commit=auto", "--", "sh", "-c", script, place], check=True)
+        run = [remora.REMORA, "run", "-v", f"v:{place}:commit=auto", "--", "sh", "-c", script, place]
+        subprocess.run([*slowly, *run], env=environment, capture_output=True, check=True)
         self.assertEqual(self.published("out"), b"\0half")
+
+    def test_without_a_quorum_the_changes_are_left_to_the_node(self) -> None:
+        place = f"{self.top}-run"
+        script = f'kill -STOP {self.voter.process.pid}; printf whole >"$0/late"'
+        self.addCleanup(self.voter.resume)
+
+        done = self.node.cli("run", "--timeout", "3", "-v", f"v:{place}:commit=auto", "--", "sh", "-c", script, place, check=3)
+        self.assertIn(b"the node commits them as soon as it can", done.stderr)
+        self.voter.resume()
+        self.wait_published("late", b"whole")
 
     def test_a_pipeline_does_not_hide_the_crash_of_a_replacement(self) -> None:
         for mode in "commit=success", "commit=auto", "shared":

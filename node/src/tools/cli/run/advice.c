@@ -191,7 +191,7 @@ void advice_tell_kept(const struct mount_words *words, const char *run_label, co
 
 void advice_tell_left_to_node(const struct mount_words *words)
 {
-    cli_warn("%s: the last changes may not be published; the node commits them when it stops or starts again",
+    cli_warn("%s: the last changes may not be published; the node commits them as soon as it can",
              words->volume);
     offer("look for unfinished files in the volume's directory lost+found-TIME-ID");
     offer("`remora discard` lists the changes that stay uncommitted");

@@ -470,8 +470,10 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
          * does not know the view: that is no success */
         has_succeeded = has_succeeded && code == 0;
         first = first == 0 ? code : first;
+        bool lacks_quorum = false;
         if (changes > 0 && (has_succeeded || commits_automatically(place))) {
             code = publish_changes(run, place, has_succeeded);
+            lacks_quorum = code == CLI_UNAVAILABLE;
             first = first == 0 ? code : first;
             if (code == 0)
                 changes = 0;
@@ -491,7 +493,7 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
         if (is_automatic && has_failed)
             advice_suggest_restore(run->cli, &place->words, run->began_ms);
         /* What is not published is kept in the store, and can be taken up again. */
-        if (is_automatic && code != 0)
+        if (is_automatic && (code != 0 || lacks_quorum))
             advice_tell_left_to_node(&place->words);
         else if (changes > 0 || code != 0)
             advice_tell_kept(&place->words, run->label, place->label, has_failed);

@@ -13,8 +13,8 @@
 #include <sys/types.h>
 
 struct stragglers {
-    /* The program's mount namespace, or -1. Linux reuses a device number as soon as its mount has ended, and
-     * this descriptor prevents that. */
+    /* The program's mount namespace, or -1. The mounts last while it is open. The run's last commit needs
+     * that, and so does the search, because Linux reuses a device number as soon as its mount has ended. */
     int namespace;
     dev_t device;         /* of one of the mounts */
     uint64_t began_ticks; /* when the program's process began */

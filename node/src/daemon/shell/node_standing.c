@@ -51,16 +51,14 @@ static bool describe_refusal(const struct node *node, char ret_text[NODE_STANDIN
     return false;
 }
 
-/* A peer of release 0.4 answers a hello on the same connection, but sends all messages to the advertised
- * address. */
+/* A peer answers a hello on the same connection, but may send its messages to the advertised address. */
 static bool describe_unreachable(const struct node *node, char ret_text[NODE_STANDING_TEXT])
 {
     if (node->standing.admitted_rounds < SILENT_ROUNDS)
         return false;
     snprintf(ret_text, NODE_STANDING_TEXT,
              "%.255s accepts this node's key, but cannot connect back to %.255s; on this machine, set %s to "
-             "an address that the other nodes can resolve and reach, and open its three ports; or upgrade "
-             "the storage nodes, so that a cache needs no open port",
+             "an address that the other nodes can resolve and reach, and open its three ports",
              node->standing.admitter, node->endpoint,
              node->config->advertise != NULL ? "--advertise" : "--listen");
     return true;

@@ -94,12 +94,15 @@ class Ledger:
 
     def __init__(self):
         self.allowed, self.acknowledged, self.acknowledgements = {}, set(), 0
+        self.attempts = {}  # For each path, the digests and sizes in their order. They explain a failure.
 
     def attempt(self, path, data):
+        self.attempts.setdefault(path, {})[digest(data)] = f"{len(data)} bytes"
         self.allowed.setdefault(path, set()).add(digest(data))
 
     def acknowledge(self, path, data):
         self.allowed[path] = {digest(data)}
+        self.attempts[path][digest(data)] += ", acknowledged"
         self.acknowledged.add(path)
         self.acknowledgements += 1
 
@@ -110,4 +113,6 @@ class Ledger:
             except (OSError, remora.ApiError) as problem:
                 raise Loss(f"{path} cannot be read {where}: {problem}") from problem
             if digest(data) not in self.allowed[path]:
-                raise Loss(f"{path} has {len(data)} wrong bytes {where}")
+                attempts = self.attempts[path]
+                found = "an earlier version" if digest(data) in attempts else "bytes that nobody wrote"
+                raise Loss(f"{path} has {found} {where} ({len(data)} bytes). The attempts: {'; '.join(attempts.values())}")

@@ -1,6 +1,7 @@
 """fsx, fio and stress-ng verify their own data in a mount, while commits and reloads run. Another node must then have the
 same tree."""
 # Labels: gate judge
+import collections
 import contextlib
 import os
 import pathlib
@@ -63,15 +64,19 @@ class OrdinaryMount(unittest.TestCase):
 
     def commit_and_reload(self, stop):
         """Either may be refused because of open files."""
-        while not stop.wait(0.7):
+        while not stop.is_set():
             for command in "commit", "reload":
-                self.node.cli(command, self.mount, check=None)
+                self.successes[command] += self.node.cli(command, self.mount, check=None).returncode == 0
+            stop.wait(0.7)
 
     def exercise(self, *commands, passed=(0,)):
+        self.successes = collections.Counter()
         with remora.Threads(self.commit_and_reload):
             for command in commands:
                 done = subprocess.run(command, cwd=self.scratch, capture_output=True, text=True, errors="replace", check=False)
                 self.assertIn(done.returncode, passed, f"{command}\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
+
+        self.assertEqual(set(+self.successes), {"commit", "reload"})
 
         copy = f"{self.scratch}/copy"
         self.node.cli("commit", self.mount)

@@ -44,6 +44,7 @@ class PowerCuts(unittest.TestCase):
         """The writers work on the cluster's last node."""
         self.draw, self.sizes, self.names = random.Random(judges.SEED), sizes, itertools.count()
         self.commits, self.saves, self.mount_options = Ledger(), Ledger(), mount_options
+        self.chores_done, self.purged = 0, []
 
         self.addCleanup(cluster.close)
         self.change_boot_id = self.enterContext(own_boot_id(cluster.directory))
@@ -83,24 +84,34 @@ class PowerCuts(unittest.TestCase):
 
     def collect(self, stop):
         while not stop.wait(0.1):
-            self.home.node.cli("volume", "gc", "--history", "v", "--timeout", "5", check=None)
+            self.chores_done += self.home.node.cli("volume", "gc", "--history", "v", "--timeout", "5", check=None).returncode == 0
 
     def purge(self, stop):
         while not stop.is_set():
             path = f"secret-{next(self.names)}"
-            if self.commit(path, os.urandom(100_000)):
-                self.home.node.cli("purge", "v", path, "--force", "--no-wait", "--timeout", "5", check=None)
+            if not self.commit(path, os.urandom(100_000)):
+                continue
+            if self.home.node.cli("purge", "v", path, "--force", "--no-wait", "--timeout", "5", check=None).returncode == 0:
+                self.purged.append(path)
+                self.chores_done += 1
 
     # The cuts
 
-    def cut_during_writes(self, victims, chores):
+    def draw_moment(self):
+        time.sleep(self.draw.uniform(0, 1))
+
+    def cut_during_writes(self, victims, chores, await_moment):
         writers = [functools.partial(self.keep_writing, self.commit, self.commits, "committed"),
                    functools.partial(self.keep_writing, self.save, self.saves, "saved")]
         wanted = [(ledger, ledger.acknowledgements + WRITES_PER_CUT) for ledger in (self.commits, self.saves)]
+        chores_wanted = self.chores_done + len(chores)
+
+        def has_worked():
+            return self.chores_done >= chores_wanted and all(ledger.acknowledgements >= n for ledger, n in wanted)
 
         with remora.Threads(*writers, *chores) as threads:
-            remora.wait_for(self.home.node.tail, lambda: threads.problems or all(one.acknowledgements >= n for one, n in wanted))
-            time.sleep(self.draw.uniform(0, 1))  # This draws the moment of the cut.
+            remora.wait_for(self.home.node.tail, lambda: threads.problems or has_worked())
+            await_moment()
             threads.stop.set()
 
             # All disks stop before any process ends, so no node sees another one fail.
@@ -133,10 +144,10 @@ class PowerCuts(unittest.TestCase):
         if damaged := json.loads(node.cli("volume", "fsck", "--json", "v").stdout)["damaged"]:
             raise Loss(f"fsck on {node.name} finds damage: {damaged}")
 
-    def cut(self, victims, *chores, cuts=CUTS):
+    def cut(self, victims, *chores, cuts=CUTS, await_moment=None):
         print(f"REMORA_SEED={judges.SEED}", end=" ", flush=True)
         for _ in range(judges.effort(cuts)):
-            self.cut_during_writes(victims, chores)
+            self.cut_during_writes(victims, chores, await_moment or self.draw_moment)
             self.boot(victims)
             for machine in victims:
                 self.check_volume(machine, self.commits)
@@ -208,6 +219,10 @@ class PowerCuts(unittest.TestCase):
         self.begin(self.voters(1))
         self.cut(self.machines, self.purge)
 
+        node = self.home.node
+        remora.wait_for("the purges finish", lambda: node.cli("purge", "v", "--status", check=None).returncode == 0)
+        self.assertEqual(set(self.purged) & set(node.cli("ls", "v").stdout.decode().split()), set())
+
     @needs_previous
     def test_this_release_recovers_what_the_previous_one_has_acknowledged(self):
         cluster = self.voters(1)
@@ -215,6 +230,26 @@ class PowerCuts(unittest.TestCase):
         self.begin(cluster)
         cluster[1].program = remora.REMORA
         self.cut(self.machines)
+
+    @needs_previous
+    def test_during_a_rolling_upgrade(self):
+        """The first cuts hit a node's first start with this release, and the later ones a mixed cluster."""
+        cluster = self.voters(3)
+        for node in cluster.nodes:
+            node.program = PREVIOUS
+        self.begin(cluster, "xfs")
+        older = cluster.nodes[:-1]  # The last node has the mount.
+
+        def upgrade_next():
+            if not older:
+                return self.draw_moment()
+            node = older.pop()
+            self.assertEqual(node.stop(), 0)
+            node.program = remora.REMORA
+            node.start(wait=False)
+            return time.sleep(self.draw.uniform(0, 0.1))  # about the duration of a start
+
+        self.cut(self.machines, await_moment=upgrade_next)
 
     def test_a_node_without_syncs_loses_data(self):
         """This is the control. The library turns the node's syncs into nothing, once its store is on the disk."""

@@ -152,5 +152,25 @@ class Soak(unittest.TestCase):
             cluster[1].cli("volume", "fsck", volume)
 
 
+class Control(unittest.TestCase):
+    def test_growth_is_reported(self):
+        """The test itself makes a node use more descriptors and disk space in the second half."""
+        cluster = remora.Cluster(1)
+        node = soak.observed(cluster[1])
+        self.enterContext(cluster)
+        node.cli("volume", "create", "v")
+        figures = soak.Figures([node], GROWTH_MAX)
+        figures.sample(0, node)
+        first_half_s = time.monotonic() - figures.began
+
+        for _ in range(50):
+            self.enterContext(node.api()).call("node.info")
+        node.cli("put", "v", "-", "/large", input=os.urandom(64 * soak.MIB))
+        time.sleep(first_half_s)  # The first sample must lie before the middle.
+        figures.sample(0, node)
+
+        self.assertLessEqual({"descriptors", "disk"}, {problem.split()[1] for problem in figures.grown()})
+
+
 if __name__ == "__main__":
     unittest.main(verbosity=2)

@@ -45,8 +45,9 @@ install_packages() {
     if uses_dnf; then
         $as_root dnf install -y -q $missing || { echo "On RHEL, enable the repositories EPEL and CRB first." >&2 && return 1; }
     else
-        $as_root apt-get update -q &&
-            $as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -q -o Dpkg::Use-Pty=0 --no-install-recommends $missing
+        # apt fails if another script runs it too, so they take turns.
+        $as_root flock /etc/apt apt-get update -q &&
+            $as_root flock /etc/apt env DEBIAN_FRONTEND=noninteractive apt-get install -y -q -o Dpkg::Use-Pty=0 --no-install-recommends $missing
     fi
 }
 

@@ -14,6 +14,7 @@ cd "$(dirname "$0")/.."
 SHORT_PARTS="quick lint release asan"
 SAFETY_PARTS="seeds tsan slow differential slow-disk older fuzz power-cuts linearizable exercisers soak"
 PLATFORM_PARTS="headers clouds profiles arm64 kernel systems portable reproducible jobs ecosystem"
+WAITING_PARTS="slow-disk exercisers soak jobs ecosystem" # They wait much, so the gate runs them beside its other parts.
 GATE_PARTS="ci $SAFETY_PARTS $PLATFORM_PARTS"
 FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz"
 FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 systems"
@@ -24,17 +25,19 @@ OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellchec
     python3-selenium python3-pip debian-archive-keyring iproute2 nftables"
 LAST_RELEASE=b083bcbf # 0.6
 records=${XDG_STATE_HOME:-$HOME/.local/state}/remora
-log=build/tests.log # the output of the tests: of the whole short run, or of one part of another run
 jobs=$((3 * $(nproc))) # many tests wait more than they work
 
 configure() {
     cmake --preset "$1" -DCMAKE_EXE_LINKER_FLAGS=-fuse-ld=mold # each of the hundreds of test programs links most of the code
 }
 
-# build PRESET [TARGET]
+# build PRESET [TARGET]: parts that run side by side take turns.
 build() {
-    configure "$1"
-    cmake --build --preset "$1" ${2:+--target "$2"}
+    (
+        flock 9
+        configure "$1"
+        cmake --build --preset "$1" ${2:+--target "$2"}
+    ) 9>"build/$1.lock"
 }
 
 # build_ahead PRESET TARGET: builds for a later part in the CPU time that tests or installations leave unused, until the subshell ends.
@@ -46,6 +49,17 @@ build_ahead() {
     trap 'kill "$builder" 2>/dev/null || true; wait' EXIT
 }
 
+# run_ctest PRESET OPTION …: CTest writes its log where it starts, so each part starts it in a directory of its own.
+run_ctest() {
+    start=build/logs/$run-$part
+    mkdir -p "$start"
+    echo "subdirs(\"$PWD/build/$1\")" >"$start/CTestTestfile.cmake"
+    shift
+    # shellcheck disable=SC2086 # words on purpose
+    ${wrapper:-} ctest --test-dir "$start" --output-on-failure --no-tests=error -j "$jobs" "$@"
+    cat "$start/Testing/Temporary/LastTest.log" >>"$log"
+}
+
 # check PRESET OPTION …: builds a preset, and runs the tests that ctest selects with these options.
 check() {
     preset=$1
@@ -53,10 +67,9 @@ check() {
     build "$preset" "${target:-}"
     [ $full = no ] || [ "$preset" != release ] || export REMORA_TEST_LONG=1
     [ $full = yes ] || set -- --stop-on-failure -LE "^($omitted${except:+|$except})\$" "$@"
-    ctest --test-dir "build/$preset" --output-on-failure --no-tests=error -j "$jobs" "$@"
-    cat "build/$preset/Testing/Temporary/LastTest.log" >>$log
+    run_ctest "$preset" "$@"
     [ $full = yes ] || [ "${target:-}" = quick ] || ctest --test-dir "build/$preset" -N -L "^($omitted)\$" |
-        sed -n 's|^ *Test *#[0-9]*: \(.*\)|0/0 Test: \1\nskipped: sh tests/run.sh full|p' >>$log
+        sed -n 's|^ *Test *#[0-9]*: \(.*\)|0/0 Test: \1\nskipped: sh tests/run.sh full|p' >>"$log"
 }
 
 use_previous_release() {
@@ -74,9 +87,13 @@ tests_using() {
     grep -lwE "$1" tests/integration/test_*.py | xargs basename -s .py | paste -sd '|'
 }
 
+is_waiting_part() {
+    case " $WAITING_PARTS " in *" $1 "*) ;; *) return 1 ;; esac
+}
+
 run_part() {
     case $1 in
-    ci) env -u REMORA_SEED sh .ci/run ;; # It keeps its fixed seeds.
+    ci) env -u REMORA_SEED REMORA_NEED_TOOLS=1 sh .ci/run ;; # It keeps its fixed seeds.
     quick)
         target=quick
         check release -L quick
@@ -110,9 +127,9 @@ run_part() {
     slow-disk)
         use_previous_release
         build release
-        REMORA_TEST_SEED=$REMORA_SEED /usr/bin/python3 tests/integration/on_slow_disk.py \
-            ctest --test-dir build/release --output-on-failure --no-tests=error -j "$(nproc)" -L slow-disk
-        cat build/release/Testing/Temporary/LastTest.log >>$log
+        export REMORA_TEST_SEED="$REMORA_SEED"
+        wrapper="/usr/bin/python3 tests/integration/on_slow_disk.py"
+        run_ctest release -j "$(nproc)" -L slow-disk
         ;;
     differential)
         use_previous_release
@@ -147,7 +164,7 @@ run_part() {
         sh tests/arm64.sh
         cmake --preset arm64
         cmake --build --preset arm64
-        ctest --test-dir build/arm64 --output-on-failure -j "$jobs" -L arm64
+        run_ctest arm64 -L arm64
         ;;
     kernel)
         build release
@@ -183,7 +200,7 @@ run_part() {
         check release -R '^integration.test_exercisers$'
         ;;
     soak)
-        export REMORA_SOAK_SECONDS="${REMORA_SOAK_SECONDS:-1800}"
+        export REMORA_SOAK_SECONDS=1800
         check release -R '^integration.test_soak$'
         ;;
     profiles)
@@ -205,14 +222,14 @@ run_part() {
         ;;
     systems)
         [ $full = no ] || export REMORA_TEST_LONG=1
-        sh tests/systems/run.sh test_source.py:Debian11 test_source.py:Debian13 >>$log
+        sh tests/systems/run.sh test_source.py:Debian11 test_source.py:Debian13 >>"$log"
         ;;
     portable)
         build release remora
         export REMORA_PORTABLE="$PWD/build/portable-files"
         rm -rf "$REMORA_PORTABLE"
         sh node/portable/build.sh "$REMORA_PORTABLE"
-        sh tests/systems/run.sh test_portable.py test_new_user.py test_slurm.py test_service.py test_lifecycle.py >>$log
+        sh tests/systems/run.sh test_portable.py test_new_user.py test_slurm.py test_service.py test_lifecycle.py >>"$log"
         REMORA_KERNEL_SUITE=bullseye sh tests/kernel.sh build/release tests/systems/test_portable.py:Archive.test_debian_11_as_an_ordinary_user
         tar -x -f "$REMORA_PORTABLE"/*.tar.gz -C "$REMORA_PORTABLE" --strip-components=1
         REMORA=$REMORA_PORTABLE/bin/remora REMORA_PREVIOUS=$PWD/build/release/node/remora /usr/bin/python3 tests/bench/bench.py cpu-transfer
@@ -220,12 +237,12 @@ run_part() {
     reproducible) sh tests/reproducible.sh ;;
     jobs | ecosystem)
         build release
-        echo "0/0 Test: $1" >>$log
-        sh tests/ecosystem/run.sh build/release "$1" >>$log || { cat $log && false; }
+        echo "0/0 Test: $1" >>"$log"
+        sh tests/ecosystem/run.sh build/release "$1" >>"$log" || { cat "$log" && false; }
         ;;
     esac
     # Every build must simulate the same seeds identically.
-    ! ls build/*/seeds >/dev/null 2>&1 || sh tests/sim/same.sh build/*/seeds
+    is_waiting_part "$1" || ! ls build/*/seeds >/dev/null 2>&1 || sh tests/sim/same.sh build/*/seeds
 }
 
 # Prints nothing if the tree has uncommitted changes.
@@ -363,22 +380,46 @@ install_packages libcmocka-dev mold
 export REMORA_SEED="${REMORA_SEED:-$seed}"
 # With PYTHONDONTWRITEBYTECODE, each of the tests' many processes would compile its support modules again.
 /usr/bin/python3 -m compileall -q -x '/test_' tests/integration
-rm -rf build/*/seeds build/*/profiles
-mkdir -p build
-: >$log
+mkdir -p build/logs
+log=build/logs/$run.log # the output of the tests: of the whole short run, or of one part of another run
+[ $run != short ] || : >"$log"
+
+waiting=
+computing=
+for part in $parts; do
+    if is_waiting_part "$part"; then waiting="$waiting $part"; else computing="$computing $part"; fi
+done
+[ -z "$computing" ] || rm -rf build/*/seeds build/*/profiles
+
+beside=
+if [ -n "$waiting" ] && [ -n "$computing" ]; then
+    # Both sides need these, and must not build them at once.
+    build release
+    use_previous_release
+
+    echo "=== beside the other parts, with the output in build/logs/beside.log:$waiting"
+    # A shell starts background commands with these signals ignored, and then Ctrl-C would not end them.
+    # shellcheck disable=SC2086 # words on purpose
+    env --default-signal=INT,QUIT sh tests/run.sh gate $waiting >build/logs/beside.log 2>&1 &
+    beside=$!
+    parts=$computing
+fi
 
 failed=
 for part in $parts; do
     echo "=== $part"
     began=$(date +%s)
-    [ $run = short ] || : >$log
+    if [ $run != short ]; then
+        log=build/logs/$run-$part.log
+        : >"$log"
+    fi
     # The subshell must not be the condition of an `if` or `||`, because the shell ignores `set -e` there.
     set +e
     (
         set -e
         run_part "$part"
-        [ $run != gate ] || python3 tests/skipped.py --need-tools $log
-        [ $run != full ] || python3 tests/skipped.py $log
+        [ $run != gate ] || python3 tests/skipped.py --need-tools "$log"
+        [ $run != full ] || python3 tests/skipped.py "$log"
     )
     status=$?
     set -e
@@ -393,8 +434,12 @@ for part in $parts; do
     [ $run != short ] || break
     ! has_passed $run "$part" || rm "$records/$run/$part" # An earlier pass was luck.
 done
+if [ -n "$beside" ]; then
+    wait "$beside" || failed="$failed $(sed -n 's/^=== failed: //p' build/logs/beside.log | grep . || echo "$waiting")"
+    grep -E '^=== [a-z-]+: [0-9]+ s$' build/logs/beside.log || true
+fi
 if [ $run = short ]; then
-    python3 tests/skipped.py $log
+    python3 tests/skipped.py ${REMORA_NEED_TOOLS:+--need-tools} "$log"
 else
     print_due
 fi

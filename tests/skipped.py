@@ -18,13 +18,18 @@ REASONS = [re.compile(r"(?:^|\.\.\. )skipped ['\"](.*)['\"]$"),  # unittest -v
            re.compile(r"^skipped: (.*)")]  # tests/skip.h, and scripts that skip all of their tests
 LONG_RUN = "sh tests/run.sh full"
 # A reason that says that something is lacking fails the gate, unless it is one of the excuses. So a new one fails too.
-LACK = re.compile(r"\bneeds?\b|not installed|^there is no|^may not|^only root|could not import|^no (network|FUSE)")
+LACK = re.compile("|".join([
+    r"\bneeds?\b|not installed|^there is no|could not import|^no (network|FUSE)",
+    r"^may not|^only root|^this user cannot|^mounts a file system|^becomes another user|^no control group",
+]))
 EXCUSES = re.compile("|".join([
     r"sh tests/run\.sh (gate|full)",  # Another part runs the test.
     r"^(weed|seaweedfs|garage|s5cmd) is not installed",  # The long run has these servers.
-    r"could not import|and transformers$",  # The part `ecosystem` has the Python package's optional libraries.
     r"Linux \d|dm-crypt|^needs a (file system|CPU)|I/O accounting|/proc/PID/syscall",  # No package provides these.
 ]), re.IGNORECASE)
+# Only these parts install the Python package's optional libraries.
+OPTIONAL_LIBRARY = re.compile(r"could not import|and transformers$|^needs PyTorch")
+PARTS_WITH_LIBRARIES = {"jobs", "ecosystem"}
 
 
 def collect(lines: Iterable[str]) -> dict[str, set[str]]:
@@ -39,6 +44,12 @@ def collect(lines: Iterable[str]) -> dict[str, set[str]]:
     return programs
 
 
+def is_lack(reason: str, programs: set[str]) -> bool:
+    if OPTIONAL_LIBRARY.search(reason):
+        return not programs.isdisjoint(PARTS_WITH_LIBRARIES)
+    return bool(LACK.search(reason)) and not EXCUSES.search(reason)
+
+
 def main() -> None:
     with open(sys.argv[-1], encoding="utf-8", errors="replace") as log:
         skipped = collect(log)
@@ -46,7 +57,7 @@ def main() -> None:
         print(f"=== skipped: {reason}")
         print(textwrap.fill(", ".join(sorted(programs)), 120, initial_indent="    in ", subsequent_indent="       "))
 
-    lacks = [reason for reason in sorted(skipped) if LACK.search(reason) and not EXCUSES.search(reason)]
+    lacks = [reason for reason in sorted(skipped) if is_lack(reason, skipped[reason])]
     if lacks and "--need-tools" in sys.argv:
         sys.exit("\n".join(f"=== this machine lacks something that the part needs: {reason}" for reason in lacks))
 

@@ -25,8 +25,13 @@ trap 'rm -rf "$work"' EXIT
 trap 'exit 1' HUP INT TERM
 umask 022
 
+# Two builds in one checkout share the system, so they take turns.
+mkdir -p build
+exec 9>"$root.lock"
+flock 9
+
 make_root bullseye "$root"
-mkdir -p "$root/sources" "$root/build" build
+mkdir -p "$root/sources" "$root/build"
 cp /usr/share/keyrings/debian-archive-keyring.gpg "$root/sources/keyring.gpg" # Debian 11 lacks the keys of later releases.
 in_root "$root" --bind-ro="$PWD:/remora" --bind="$root/build:/remora/build" --bind="$work:/out" --setenv=PREFIX=/opt/libraries \
     --setenv=SOURCE_DATE_EPOCH="$SOURCE_DATE_EPOCH" sh /remora/node/portable/programs.sh "/out/$name" "$version" </dev/null

@@ -2,7 +2,7 @@
 # Remora among what its users have, in current versions: Python with its frameworks and Kubernetes from conda-forge, containers by podman, and
 # Prometheus' own check of the alert rules.
 # usage: ecosystem/run.sh BUILD [jobs]
-# `jobs` selects the frameworks' jobs, which belong to the gate; the default is all other tests.
+# `jobs` selects the frameworks' jobs; the default is all other tests.
 # It needs root and micromamba. The first run downloads some GB into build/ecosystem.
 set -eu
 cd "$(dirname "$0")/../.."
@@ -28,7 +28,14 @@ JOBS="tests/python/test_frameworks.py tests/ecosystem/test_jobs.py tests/ecosyst
     tests/ecosystem/test_llama.py"
 
 run_pytest() {
-    "$others/bin/python" -m pytest -q -rfEs -p no:cacheprovider "$@"
+    "$others/bin/python" -m pytest -q -rfEs --durations=10 -p no:cacheprovider "$@"
+}
+
+# run_unittest FILE [OPTION …]: prints the reasons for skips to standard output, as pytest does.
+run_unittest() {
+    file=$1
+    shift
+    REMORA_FUSE=1 "$others/bin/python" "tests/integration/$file" -v "$@" 2>&1
 }
 
 if [ "${2:-}" = jobs ]; then
@@ -48,18 +55,18 @@ build_go csi-sanity github.com/kubernetes-csi/csi-test/v5@v5.6.0
 build_go csi-provisioner github.com/kubernetes-csi/external-provisioner/v6@v6.3.0
 
 export REMORA_TEST_LONG=1
-"$others/bin/python" tests/integration/test_s3_botocore.py
+run_unittest test_s3_botocore.py
 for tests in python ecosystem; do
     # shellcheck disable=SC2046,SC2086 # words on purpose
     run_pytest $(printf ' --ignore=%s' $JOBS) "tests/$tests"
 done
 (
-    export REMORA_TEST_CACHE_TIME=1s # The gate runs these jobs without a cache time.
+    export REMORA_TEST_CACHE_TIME=1s # The part `jobs` runs them without a cache time.
     run_pytest tests/ecosystem/test_jobs.py
 )
 # The system's Python has no PyTorch, so only this run includes the training job.
-REMORA_FUSE=1 "$others/bin/python" tests/integration/test_mount_restarts.py -k kills -k upgrade
-REMORA_FUSE=1 "$others/bin/python" tests/integration/test_releases_model.py
+run_unittest test_mount_restarts.py -k kills -k upgrade
+run_unittest test_releases_model.py
 
 # Only this program of the package: installed, it would be a service.
 if [ ! -x "$others/bin/promtool" ]; then
@@ -67,4 +74,4 @@ if [ ! -x "$others/bin/promtool" ]; then
     (cd "$unpacked" && apt-get download -q prometheus && dpkg -x prometheus_*.deb . && mv usr/bin/promtool "$others/bin/")
     rm -r "$unpacked"
 fi
-"$others/bin/python" tests/integration/test_dashboards.py
+run_unittest test_dashboards.py

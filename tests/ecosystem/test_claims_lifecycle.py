@@ -1,6 +1,8 @@
 """Claims through the life of a cluster: an upgrade from the previous release, rolling updates, Jobs in a row, and the machine's shutdown.
 Each test continues with the cluster that the last one has left."""
 import json
+import pathlib
+import re
 import shutil
 import subprocess
 
@@ -10,7 +12,7 @@ from chart_cluster import (CURRENT, HOME, IMAGE, VALUES, Namespace, call, claim,
                            is_ready, needs_cluster, parts, remora, wait_ready)
 from podman import TOP
 
-PREVIOUS_RELEASE = "065e0653"
+PREVIOUS_RELEASE = re.findall(r"^LAST_RELEASE=(\w+)", pathlib.Path(TOP, "tests/run.sh").read_text("utf-8"), re.MULTILINE)[0]
 PREVIOUS, SQLITE = f"localhost/remora:{PREVIOUS_RELEASE}", "localhost/sqlite:1"
 INSERTS = """trap exit TERM
              for i in $(seq 99999); do

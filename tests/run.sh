@@ -374,6 +374,7 @@ install_packages libcmocka-dev mold
     install_packages $OTHER_PACKAGES
     command -v npm >/dev/null || install_packages npm # it may have come with nodejs, from elsewhere
     [ "$parts" = lint ] || sh tests/cloud_servers.sh
+    [ $run != gate ] || install_packages podman crun
     [ $run != gate ] || sh tests/s3_clients.sh
     [ $run != gate ] || sh tests/pjdfstest.sh
 )

@@ -317,8 +317,13 @@ class UnprivilegedNode(unittest.TestCase):
         self.assertEqual(self.node.cli("cat", "v", "/f").stdout, b"data\n")
         self.helper.wait_holding(0)
 
-    @unittest.skipUnless(os.path.ismount("/sys/fs/fuse/connections"), "needs the file system fusectl")
     def test_its_user_frees_a_program_that_waits_for_the_crashed_node(self) -> None:
+        fusectl = "/sys/fs/fuse/connections"
+        if not os.path.ismount(fusectl):  # as on a machine without systemd
+            if subprocess.run(["mount", "-t", "fusectl", "fusectl", fusectl], check=False).returncode != 0:
+                self.skipTest("needs the file system fusectl")
+            self.addCleanup(subprocess.run, ["umount", fusectl], check=True)
+
         self.start()
         self.mount()
 

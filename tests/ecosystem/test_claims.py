@@ -151,9 +151,13 @@ def test_a_hundred_mounts_fit_into_the_memory_limits(cluster):
 
 @pytest.mark.skipif(tuple(map(int, os.uname().release.split(".")[:2])) < (6, 9), reason="needs Linux 6.9")
 def test_a_pod_sees_no_error_while_the_parts_are_killed_and_upgraded(cluster):
+    def has_failed():
+        return space.pods()["writer"]["status"]["phase"] == "Failed"
+
     def wait_for_progress():
         before = len(space.wait_for(lambda: space.logs("writer")))
-        space.wait_for(lambda: len(space.logs("writer")) > before + 10)
+        space.wait_for(lambda: len(space.logs("writer")) > before + 10 or has_failed())
+        assert not has_failed(), space.logs("writer")[-1000:]
 
     def replace(component, act):
         """The next part may stop only when the helper holds the mounts again."""

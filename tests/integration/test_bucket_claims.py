@@ -13,6 +13,7 @@ from http_servers import Proxy
 from releases import restart
 
 DEFAULT = ("--default-bucket", f"{buckets.ROOT}/team")
+PERMISSION_TO_WRITE = {None: "s3:PutObject", "google": "storage.objects.create", "azure": "to write blobs"}[buckets.CLOUD]
 
 
 def call(node, method, **params):
@@ -63,7 +64,7 @@ class Doctor(unittest.TestCase):
 
             proxy.refuses = True
             proxy.is_released.set()
-            expect(cluster.nodes, "warning", "s3:PutObject")
+            expect(cluster.nodes, "warning", PERMISSION_TO_WRITE)
 
             cluster[3].kill()
             expect([cluster[1]], "warning", "waits for a storage node")

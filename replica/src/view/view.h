@@ -268,7 +268,8 @@ struct view_record {
     /* Its content was one of the volume's when this was written, or of a commit that may have been minted:
      * others have it, whatever is lost here */
     bool kept;
-    /* Not 0: the base is what this own generation becomes. If `base` is set too, that generation removes it. */
+    /* Not 0: the base is the version that this generation of the view publishes. If `base` is set too, that
+     * generation removes the version `base` instead. */
     uint64_t base_generation;
     struct replica_stamp base;
     /* Not 0: it is a write (replica/view_shared.h), and this is one more than the snapshot of the file's first write. */
@@ -616,7 +617,7 @@ int view_own_load(struct replica_view *view);
 /* The stamp under which a committed generation was published; zero if a snapshot covers it. */
 int view_own_stamp(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp);
 /* The version that a record replaces, by its stamp; zero if there is none. The record must not depend on
- * one that is dirty. */
+ * one that is dirty. Errors: CORRUPT, IO, NOMEM. */
 int view_own_base(const struct replica_view *view, const struct view_record *record,
                   struct replica_stamp *ret_base);
 /* Deletes the records of commits that lie at or below the floor, about max; *ret_left: there are more. */

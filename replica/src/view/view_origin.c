@@ -35,6 +35,7 @@ static int trace_snapshot(struct replica_view *view, struct replica_path path,
 static int trace_record(const struct replica_view *view, struct replica_path path,
                         const struct view_record *record, struct view_origin_copy *ret_copy)
 {
+    /* After a removal, `base` names the former version, and the generation only names the removal. */
     const uint64_t base_generation = view_record_follows_removal(record) ? 0 : record->base_generation;
     const uint64_t generation = is_uncommitted(view, record) ? base_generation : record->generation;
     struct replica_stamp stamp = record->base;

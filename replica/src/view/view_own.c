@@ -136,7 +136,8 @@ int view_own_base(const struct replica_view *view, const struct view_record *rec
     if (generation == 0)
         return 0;
 
-    /* A condition would miss the removed version, and take the view's own commit for a rival's. */
+    /* Once the removal is committed, the path is new. With the removed version as its base, a conditional
+     * commit would conflict with the view's own removal. */
     if (view_record_follows_removal(record)) {
         if (generation < view->dirty_low && !view_record_is_frozen(view, generation))
             *ret_base = (struct replica_stamp){0};

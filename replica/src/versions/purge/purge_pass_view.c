@@ -83,7 +83,7 @@ static int replaces_purged_file(const struct overlay_scan *scan, const struct pu
     struct replica_stamp base = record->base;
     int rv = 0;
     *ret_replaces = (base.hlc > 0 || record->base_generation > 0) && was_unknown(scan, &digest);
-    if (*ret_replaces && base.hlc == 0)
+    if (*ret_replaces && base.hlc == 0) /* The record names its base only by a generation. */
         rv = view_own_stamp(scan->view, record->base_generation, &base);
     *ret_replaces = *ret_replaces && base.hlc < digest.hlc;
     return rv;

@@ -31,7 +31,7 @@ void stragglers_open(struct stragglers *stragglers, pid_t program, dev_t device)
 /* The mounts end when this has been called in every process, and no straggler is left. */
 void stragglers_close(struct stragglers *stragglers);
 
-/* Whether any could be found. */
+/* False if /proc does not show the program, or if no process can outlive the caller. */
 bool stragglers_are_possible(const struct stragglers *stragglers);
 /* Returns those that are left after timeout_ms, or earlier if none is. A running program counts as one. */
 struct stragglers_found stragglers_await(const struct stragglers *stragglers, uint32_t timeout_ms);

@@ -14,7 +14,7 @@ cd "$(dirname "$0")/.."
 SHORT_PARTS="quick lint release asan"
 SAFETY_PARTS="seeds tsan slow differential slow-disk older fuzz power-cuts linearizable exercisers soak"
 PLATFORM_PARTS="headers clouds profiles arm64 kernel systems portable reproducible jobs ecosystem"
-WAITING_PARTS="slow-disk exercisers soak jobs ecosystem" # They wait much, so the gate runs them beside its other parts.
+WAITING_PARTS="slow-disk exercisers soak jobs ecosystem" # They mostly wait, so the gate runs them beside its other parts.
 GATE_PARTS="ci $SAFETY_PARTS $PLATFORM_PARTS"
 FULL_PARTS="lint release asan integration-1 integration-2 integration-3 timed asan-1 asan-2 asan-3 fuzz"
 FULL_PARTS="$FULL_PARTS kernel-1 kernel-2 kernel-3 systems"

@@ -64,10 +64,9 @@ class OrdinaryMount(unittest.TestCase):
 
     def commit_and_reload(self, stop):
         """Either may be refused because of open files."""
-        while not stop.is_set():
+        while not stop.wait(0.7):  # The wait comes first, so that the exerciser is running.
             for command in "commit", "reload":
                 self.successes[command] += self.node.cli(command, self.mount, check=None).returncode == 0
-            stop.wait(0.7)
 
     def exercise(self, *commands, passed=(0,)):
         self.successes = collections.Counter()
@@ -76,7 +75,7 @@ class OrdinaryMount(unittest.TestCase):
                 done = subprocess.run(command, cwd=self.scratch, capture_output=True, text=True, errors="replace", check=False)
                 self.assertIn(done.returncode, passed, f"{command}\n{done.stdout[-3000:]}{done.stderr[-3000:]}")
 
-        self.assertEqual(set(+self.successes), {"commit", "reload"})
+        self.assertGreater(min(self.successes["commit"], self.successes["reload"]), 0, self.successes)
 
         copy = f"{self.scratch}/copy"
         self.node.cli("commit", self.mount)

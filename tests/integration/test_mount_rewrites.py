@@ -108,6 +108,19 @@ class Ordinary(Mounted):
         wait_for("nothing is set aside", lambda: b"lost+found" in self.voter.cli("ls", "v").stdout)
         self.assert_set_aside("model")
 
+    def test_an_appended_log_stays_a_log_through_a_crash(self) -> None:
+        """The text has no line end, so the next node cannot take it for a log by its age."""
+        script = 'import sys; file = open(sys.argv[1], "ab", buffering=0); file.write(b"step 1"); print(flush=True); input()'
+        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", script, f"{self.top}/log"], stdin=subprocess.PIPE,
+                                                    stdout=subprocess.PIPE, bufsize=0))
+        self.addCleanup(writer.kill)
+        writer.stdout.readline()
+
+        self.node.kill()
+        self.node.start()
+        self.wait_for_timer()
+        self.assertEqual(self.published("log"), b"step 1")
+
 
 class Shared(Ordinary):
     OPTIONS = ("--shared",)

@@ -152,6 +152,13 @@ void replica_save_restore(struct replica_save *save, struct replica_path path,
         examine(save, &(struct replica_save_write){.data = sample, .n = size}, now_ms);
 }
 
+/* New text has no mark, so its hold was restored on a guess. The first appended line had ended it. */
+void replica_save_restore_appender(struct replica_save *save)
+{
+    if (save->state == REPLICA_SAVE_HELD && save->recorded == REPLICA_VIEW_MARK_NONE)
+        become_log(save);
+}
+
 void replica_save_write(struct replica_save *save, const struct replica_save_write *write, uint64_t now_ms)
 {
     /* `curl -C -` appends the rest. The file is still as incomplete as before, so it is never a log. */

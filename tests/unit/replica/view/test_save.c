@@ -166,6 +166,21 @@ static void a_restart_holds_no_file_that_was_free(void **state)
     assert_true(is_held(&save, 0));
 }
 
+static void a_restart_holds_no_appended_log(void **state)
+{
+    struct replica_save save;
+    (void)state;
+
+    replica_save_restore(&save, support_path("log"), REPLICA_VIEW_FILE_NEW, "loss\n", 5, START_MS);
+    replica_save_restore_appender(&save);
+    assert_false(is_held(&save, 0));
+
+    /* A hold with a mark is no guess, so an open that appends does not end it. */
+    replica_save_restore(&save, support_path("config"), REPLICA_VIEW_FILE_UNFINISHED, "{\n", 2, START_MS);
+    replica_save_restore_appender(&save);
+    assert_true(is_held(&save, 0));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -179,6 +194,7 @@ int main(void)
         cmocka_unit_test(a_file_that_may_be_closed_is_held_without_a_mark),
         cmocka_unit_test(only_the_crash_of_a_replacement_tears_a_file),
         cmocka_unit_test(a_restart_holds_no_file_that_was_free),
+        cmocka_unit_test(a_restart_holds_no_appended_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -132,7 +132,8 @@ static void save_handle(struct node_mount *mount, const struct mount_handle *han
         .handle = handle->id, .inode = handle->inode->number, .is_writer = handle->is_writer};
     const struct record_opening opening = {.thread = handle->opening.thread,
                                            .access = (uint16_t)handle->opening.access,
-                                           .begins_save = handle->opening.begins_save};
+                                           .begins_save = handle->opening.begins_save,
+                                           .appends = handle->opening.appends};
     mount_journal_append(&mount->inodes.journal, RECORD_OPEN, &record, sizeof record, &opening,
                          sizeof opening);
     if (handle->position.size > 0)
@@ -435,7 +436,7 @@ void mount_handles_reopen(struct node_mount *mount)
         reopen_file(mount, handle->inode);
 
     REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
-        if (handle->is_writer && (handle->opening.begins_save || handle->inode->writers == 1))
+        if (handle->is_writer)
             mount_saves_restore_writer(mount, handle);
 }
 
@@ -469,8 +470,10 @@ static int restore_open(struct node_mount *mount, struct mount_record *from)
     struct mount_opening opening = {0};
     if (mount_journal_shift(from, &saved, sizeof saved) && saved.thread >= 0 &&
         saved.access <= MOUNT_ACCESS_WRITES_ONLY)
-        opening =
-            (struct mount_opening){saved.thread, (enum mount_access)saved.access, saved.begins_save != 0};
+        opening = (struct mount_opening){.thread = saved.thread,
+                                         .access = (enum mount_access)saved.access,
+                                         .begins_save = saved.begins_save != 0,
+                                         .appends = saved.appends != 0};
 
     rv = add_handle(mount, record.handle, inode, record.is_writer != 0, opening);
     return rv == REPLICA_E_EXISTS ? REPLICA_E_CORRUPT : rv;

@@ -21,6 +21,7 @@ struct mount_opening {
     pid_t thread;
     enum mount_access access;
     bool begins_save; /* It has created or truncated the file. */
+    bool appends;
 };
 
 static inline struct mount_opening mount_opening_of(fuse_req_t req, const struct fuse_file_info *info)
@@ -30,7 +31,8 @@ static inline struct mount_opening mount_opening_of(fuse_req_t req, const struct
     /* The kernel passes O_CREAT only with the request that creates the file, and O_TRUNC only to a shared mount. */
     return (struct mount_opening){.thread = fuse_req_ctx(req)->pid,
                                   .access = writes_only ? MOUNT_ACCESS_WRITES_ONLY : MOUNT_ACCESS_READS,
-                                  .begins_save = (info->flags & (O_CREAT | O_TRUNC)) != 0};
+                                  .begins_save = (info->flags & (O_CREAT | O_TRUNC)) != 0,
+                                  .appends = (info->flags & O_APPEND) != 0};
 }
 
 struct mount_handle {

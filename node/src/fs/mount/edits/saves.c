@@ -235,7 +235,11 @@ void mount_saves_restore_writer(struct node_mount *mount, const struct mount_han
     assert(handle->is_writer);
 
     pthread_mutex_lock(&mount->inodes.lock);
-    if (save->rules.state == REPLICA_SAVE_HELD && handle->id > save->open) {
+    if (handle->opening.appends)
+        replica_save_restore_appender(&save->rules);
+
+    const bool may_have_hold = handle->opening.begins_save || handle->inode->writers == 1;
+    if (save->rules.state == REPLICA_SAVE_HELD && may_have_hold && handle->id > save->open) {
         save->open = handle->id;
         save->thread = handle->opening.thread;
     }

@@ -126,7 +126,8 @@ struct record_open {
 /* It follows a record_open, unless release 0.6 has written that (struct mount_opening). */
 struct record_opening {
     int32_t thread;
-    uint16_t access, begins_save;
+    uint16_t access;
+    uint8_t begins_save, appends;
 };
 
 /* Where the data of an open file is, which matters once no name leads to it. */

@@ -95,7 +95,7 @@ struct view_removals {
     uint64_t since_ms;                 /* when a commit first withheld the removals; 0: none has */
     struct replica_path_set later;     /* the saves that began after them */
     struct replica_path_set saves;     /* those of these for which they wait */
-    struct replica_path_set directory; /* the deepest one that was made since, if any; whole */
+    struct replica_path_set directory; /* the deepest new one, until a save begins in it; whole */
     bool are_trailing, is_stored;
 };
 

@@ -203,7 +203,7 @@ static void forget_saves(struct replica_view *view, struct replica_kv_batch *log
         store_round(view, log);
 }
 
-/* A directory is no change if it turns out to be that of the next save. So it narrows which saves count. */
+/* A directory is no change if it turns out to be that of a save. Until then, the removals cannot wait. */
 static void note_directory(struct replica_view *view, struct replica_path full, struct replica_kv_batch *log)
 {
     struct replica_path_set *directory = &view->removals.directory;
@@ -211,8 +211,7 @@ static void note_directory(struct replica_view *view, struct replica_path full, 
         return;
 
     /* No save has begun in the last directory, and none can lie in both. */
-    if (directory->n > 0 && view->removals.later.n == 0 &&
-        !replica_path_set_covers(directory, directory->n, full)) {
+    if (directory->n > 0 && !replica_path_set_covers(directory, directory->n, full)) {
         replica_view_removals_release(view, log);
         return;
     }
@@ -277,10 +276,6 @@ void view_removals_note(struct replica_view *view, enum view_removals_event even
 
     if (event == VIEW_REMOVALS_REMOVE && can_wait(view, name, beneath)) {
         record->removal_round = view->removals.round;
-
-        /* A save has begun in that directory, so the next one may lie anywhere. */
-        if (view->removals.later.n > 0)
-            replica_path_set_close(&view->removals.directory);
         forget_saves(view, log);
     } else if (event == VIEW_REMOVALS_WRITE && is_directory) {
         note_directory(view, name->path, log);
@@ -289,15 +284,14 @@ void view_removals_note(struct replica_view *view, enum view_removals_event even
     }
 }
 
-static bool may_await(const struct replica_view *view, struct replica_path path)
+static bool is_in_new_directory(const struct replica_view *view, struct replica_path path)
 {
     const struct view_removals *removals = &view->removals;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
 
-    if (removals->later.n == SAVES_MAX || replica_path_join(view->info.options.sub, path, text, &full) != 0)
-        return false;
-    return removals->directory.n == 0 || replica_path_set_covers(&removals->directory, 1, full);
+    return removals->directory.n > 0 && replica_path_join(view->info.options.sub, path, text, &full) == 0 &&
+           replica_path_set_covers(&removals->directory, 1, full);
 }
 
 /* Without memory, or beyond the limit, the removals are published as on a local disk. */
@@ -307,7 +301,9 @@ bool replica_view_removals_begin_save(struct replica_view *view, struct replica_
     if (!view->removals.are_trailing)
         return false;
 
-    if (may_await(view, path) && replica_path_set_add(&view->removals.later, path) == 0)
+    if (is_in_new_directory(view, path))
+        replica_path_set_close(&view->removals.directory);
+    if (view->removals.later.n < SAVES_MAX && replica_path_set_add(&view->removals.later, path) == 0)
         store_round(view, log);
     return true;
 }
@@ -333,6 +329,9 @@ bool replica_view_removals_await(struct replica_view *view, struct replica_path 
 
 static bool has_awaited_save(const struct view_removals *removals, const struct replica_path_set *files)
 {
+    if (removals->directory.n > 0) /* No save has begun in it, so it is a finished change. */
+        return false;
+
     for (size_t i = 0; i < files->n && removals->saves.n > 0; i++)
         if (replica_path_set_covers(&removals->saves, removals->saves.n, replica_path_set_at(files, i)))
             return true;

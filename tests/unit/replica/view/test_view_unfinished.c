@@ -322,6 +322,30 @@ static void a_save_after_the_next_removal_may_lie_in_another_directory(void **st
     assert_string_equal(published("run/model"), "good*1");
 }
 
+static void the_directory_of_another_programs_save_is_no_change(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    begin_rewrite("run/ck-2");
+
+    /* This file is still empty, so it delays nothing. */
+    write_draft("new/shard");
+    (void)replica_view_removals_begin_save(test.view, support_path("new/shard"), &test.fixture->log);
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "previous*1");
+}
+
+static void a_directory_without_a_save_is_a_change(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    begin_rewrite("run/ck-2");
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "-");
+}
+
 static void a_retry_may_remove_the_abandoned_file_before_its_save(void **state)
 {
     assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
@@ -574,6 +598,8 @@ int main(void)
         TEST_OF_VIEW(removals_wait_for_a_bounded_time),
         TEST_OF_VIEW(the_removals_of_0_6_go_on_waiting_after_an_upgrade),
         TEST_OF_VIEW(a_save_after_the_next_removal_may_lie_in_another_directory),
+        TEST_OF_VIEW(the_directory_of_another_programs_save_is_no_change),
+        TEST_OF_VIEW(a_directory_without_a_save_is_a_change),
         TEST_OF_VIEW(a_retry_may_remove_the_abandoned_file_before_its_save),
         TEST_OF_VIEW(a_rename_does_not_wait),
         TEST_OF_VIEW(a_removal_goes_with_its_renamed_directory),

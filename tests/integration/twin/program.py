@@ -118,8 +118,15 @@ class Program:
 
     def remove(self, path):
         is_directory = os.path.isdir(f"{self.history.directory}/{path}")
+        is_unseen = self._is_unfinished_and_new(path)
         self._call(f"remove {path}", "rmdir" if is_directory else "remove", path)
-        self.history.record(Step.REMOVAL)
+        self.history.record(Step.OTHER if is_unseen else Step.REMOVAL)
+
+    def _is_unfinished_and_new(self, path):
+        """Other nodes have no version of such a file, so its removal is no change (saves.md, "Removals that wait")."""
+        entry = self.history.entries[path]
+        versions = self.history.versions(path, entry.inode, 0, self.history.now)
+        return all(old.role.is_unfinished and not old.role.was_meant for _, old in versions)
 
     def rename(self, old, new, completes=None, call="rename"):
         """`completes` is a file that is still open, and that this program declares complete by the call."""

@@ -150,6 +150,28 @@ class Shared(Ordinary):
         fcntl.flock(lock, fcntl.LOCK_UN)
         self.assertEqual([self.published(name) for name in ("model", "config", "guarded")], [GOOD, None, REST])
 
+    def test_an_unlock_after_a_crash_releases_only_the_save_that_began_under_the_lock(self) -> None:
+        self.commit_good("earlier", "guarded")
+        script = f"""if True:
+            import fcntl, os
+            os.chdir({self.top!r})
+            lock = open("lock", "wb")
+            (earlier := open("earlier", "wb", buffering=0)).write({HALF!r})
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            (guarded := open("guarded", "wb", buffering=0)).write({HALF!r})
+            input("locked\\n")
+            fcntl.flock(lock, fcntl.LOCK_UN)
+            input("unlocked\\n")"""
+        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE, bufsize=0))
+        self.addCleanup(writer.kill)
+        self.assertEqual(writer.stdout.readline(), b"locked\n")
+
+        self.node.kill()
+        self.node.start()
+        writer.stdin.write(b"\n")
+        self.assertEqual(writer.stdout.readline(), b"unlocked\n")
+        self.assertEqual([self.published("earlier"), self.published("guarded")], [GOOD, HALF])
+
     def test_the_close_of_the_writer_s_second_descriptor_does_not_release_a_rewrite(self) -> None:
         self.commit_good("model")
         file = self.begin_rewrite("model")

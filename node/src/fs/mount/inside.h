@@ -236,7 +236,6 @@ struct node_mount {
     struct mount_open_drafts open_drafts;
     struct mount_locks locks;
     struct {                       /* under the lock of inodes */
-        uint32_t begun;            /* saves.c; It may wrap around. */
         bool has_finished_change;  /* marks.c; The view has not heard of it yet. */
         bool has_waiting_removals; /* marks.c; So it should hear at once. */
     } saves;

@@ -35,7 +35,7 @@ static void end_save(struct node_mount *mount, struct mount_inode *inode)
 }
 
 /* The decision was made without the lock, for the save with that number. Another may have begun meanwhile. */
-static void end_judged_save(struct node_mount *mount, struct mount_inode *inode, uint32_t number)
+static void end_judged_save(struct node_mount *mount, struct mount_inode *inode, uint64_t number)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     if (inode->save.number == number)
@@ -44,13 +44,18 @@ static void end_judged_save(struct node_mount *mount, struct mount_inode *inode,
 }
 
 /* Lock held. A new save has begun. */
-static void set_writer(struct node_mount *mount, struct mount_inode_save *save, pid_t thread, uint64_t open)
+static void set_writer(struct node_mount *mount, struct mount_inode *inode, pid_t thread, uint64_t open)
 {
+    struct mount_inode_save *save = &inode->save;
     save->thread = thread;
     save->open = open;
     save->handle = 0;
-    save->number = ++mount->saves.begun;
+    save->number = ++mount->inodes.saves_begun;
     save->is_unlocked = false;
+
+    /* The next node must know which locks were held at this point (mount_saves_note_release). */
+    if (mount->options.shared)
+        mount_inodes_saved_counts(&mount->inodes, inode);
 }
 
 /* A save has begun. A replacement delays the trailing removals from its start, since the old data is gone. Returns
@@ -117,7 +122,7 @@ int mount_saves_mark(const struct mount_change *change, struct replica_view *vie
     uint64_t open = change->info.fh;
     if (open == 0)
         open = mount_handles_note_truncation(mount, change->inode, change->thread, save->open);
-    set_writer(mount, save, change->thread, open);
+    set_writer(mount, change->inode, change->thread, open);
     if (state != REPLICA_VIEW_FILE_UNFINISHED)
         save->has_original = state == REPLICA_VIEW_FILE_CHANGED && save->rules.replaces;
 
@@ -192,7 +197,7 @@ void mount_saves_note_creation(struct node_mount *mount, struct mount_inode *ino
     pthread_mutex_lock(&mount->inodes.lock);
     inode->save.rules = *save;
     inode->save.has_original = false;
-    set_writer(mount, &inode->save, thread, open);
+    set_writer(mount, inode, thread, open);
     if (save->is_awaited)
         mount->saves.has_waiting_removals = true;
     pthread_mutex_unlock(&mount->inodes.lock);
@@ -223,7 +228,9 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     replica_save_restore(&inode->save.rules, path, state, has_sample ? sample : NULL, times.size,
                          node_now_ms());
-    set_writer(mount, &inode->save, 0 /* thread */, 0 /* open */);
+    /* A save without a number counts as the newest, so that an unlock does not leave it out. */
+    if (inode->save.number == 0)
+        set_writer(mount, inode, 0 /* thread */, 0 /* open */);
     inode->save.rules.follows_removals = replica_view_removals_are_before(view, path);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
@@ -317,7 +324,7 @@ void mount_saves_note_write(const struct mount_change *change, const struct fuse
     const bool is_abandoned = save->rules.state == REPLICA_SAVE_ABANDONED;
     const bool counts = change->inode->writers > 0 && !(is_abandoned && change->is_writeback);
     if (counts && is_abandoned)
-        set_writer(mount, save, fuse_req_ctx(change->req)->pid, info->fh);
+        set_writer(mount, change->inode, fuse_req_ctx(change->req)->pid, info->fh);
     if (counts) {
         note_handle(save, info->fh, change->is_writeback);
         replica_save_write(&save->rules, &write, node_now_ms());
@@ -406,7 +413,8 @@ void mount_saves_note_own_sync(struct node_mount *mount, pid_t thread)
 void mount_saves_note_lock(struct node_mount *mount, struct mount_inode *inode)
 {
     pthread_mutex_lock(&mount->inodes.lock);
-    inode->save.locked_at = mount->saves.begun;
+    inode->save.locked_at = mount->inodes.saves_begun;
+    mount_inodes_saved_counts(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -416,12 +424,9 @@ void mount_saves_note_release(struct node_mount *mount, const struct mount_inode
     assert(mounts_is_on_loop(mount));
 
     pthread_mutex_lock(&mount->inodes.lock);
-    const uint32_t begun_since = mount->saves.begun - locked->save.locked_at;
-    REPLICA_LIST_EACH (struct mount_inode, inode, &mount->inodes.writable, among_writable) {
-        const uint32_t age = mount->saves.begun - inode->save.number;
-        if (inode == locked || age < begun_since)
+    REPLICA_LIST_EACH (struct mount_inode, inode, &mount->inodes.writable, among_writable)
+        if (inode == locked || inode->save.number > locked->save.locked_at)
             inode->save.is_unlocked = true;
-    }
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 
@@ -455,7 +460,7 @@ static enum mount_copy find_copy(struct node_mount *mount, const struct mount_in
 }
 
 /* Abandons the file if the closer is its killed writer, and returns whether it was. */
-static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint32_t number,
+static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint64_t number,
                       struct mountd_closer closer)
 {
     struct replica_save *save = &inode->save.rules;

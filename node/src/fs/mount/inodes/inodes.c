@@ -157,7 +157,7 @@ void mount_inodes_forget(struct mount_inodes *inodes, uint64_t number, uint64_t 
     if (inode != NULL && inode != &inodes->root) {
         inode->is_probed = false;
         inode->lookups -= lookups < inode->lookups ? lookups : inode->lookups;
-        inodes_saved_lookups(inodes, inode);
+        mount_inodes_saved_counts(inodes, inode);
         inodes_free_if_unused(inodes, inode);
     }
     pthread_mutex_unlock(&inodes->lock);

@@ -119,8 +119,8 @@ struct mount_inode_save {
     struct replica_save rules;
     uint64_t handle; /* of the writes of this save; 0: there are none; UINT64_MAX: several */
     uint64_t open;   /* the handle to which its hold belongs; 0: unknown */
-    /* mount->saves.begun when this save began, and when the file was last locked exclusively; 0 after a restart */
-    uint32_t number, locked_at;
+    /* inodes->saves_begun when this save began, and when the file was last locked exclusively; 0: unknown */
+    uint64_t number, locked_at;
     pid_t thread;      /* that has begun it; 0: unknown */
     bool is_unlocked;  /* The release of a lock has to commit it. */
     bool has_original; /* The truncation has emptied a committed version. */
@@ -244,6 +244,7 @@ struct mount_inodes {
     struct mount_inode *retained[MOUNT_RETAINED_MAX];
     size_t retained_next;
     uint64_t lock_keys;        /* given out so far */
+    uint64_t saves_begun;      /* saves.c */
     _Atomic int64_t edited_ns; /* when the view was last changed on this node */
     _Atomic uint64_t damages;  /* counts the searches for damaged files (repair.h) */
     struct mount_inode root;
@@ -396,6 +397,8 @@ void mount_inodes_cached_take(struct mount_inodes *inodes, struct replica_buffer
 
 /* Saves the inode if it has changed. A caller that changes an inode's fields directly must call this. */
 void mount_inodes_saved_update(struct mount_inodes *inodes, struct mount_inode *inode);
+/* Saves its lookup count, and save.number and save.locked_at. */
+void mount_inodes_saved_counts(struct mount_inodes *inodes, const struct mount_inode *inode);
 void mount_inodes_saved_write_all(struct mount_inodes *inodes);
 /* Applies a record. Each inode that it creates gets one user, and is appended to `held`. Errors: CORRUPT, NOMEM. */
 int mount_inodes_saved_restore(struct mount_inodes *inodes, struct mount_record *record,

@@ -271,7 +271,7 @@ int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, c
         if (mount_found_is_twin(found))
             note_twin_lookup(inodes, inodes_tables_find_name(inodes, parent, name, name_n));
         inode->lookups++;
-        inodes_saved_lookups(inodes, inode);
+        mount_inodes_saved_counts(inodes, inode);
         *ret_inode = inode;
     }
     pthread_mutex_unlock(&inodes->lock);

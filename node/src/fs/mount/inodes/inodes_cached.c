@@ -121,7 +121,7 @@ struct mount_inode *mount_inodes_cached_find_anchor(struct mount_inodes *inodes,
     if (name != NULL && name->inode->is_anchor) {
         anchor = name->inode;
         anchor->lookups++;
-        inodes_saved_lookups(inodes, anchor);
+        mount_inodes_saved_counts(inodes, anchor);
     }
     pthread_mutex_unlock(&inodes->lock);
     return anchor;

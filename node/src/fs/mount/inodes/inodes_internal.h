@@ -66,7 +66,6 @@ void inodes_lineage_join(struct mount_inodes *inodes, struct mount_lineage *line
 void inodes_lineage_close(struct mount_inodes *inodes, const struct mount_inode *inode);
 
 /* inodes_saved.c */
-void inodes_saved_lookups(struct mount_inodes *inodes, const struct mount_inode *inode);
 void inodes_saved_name(struct mount_inodes *inodes, const struct mount_name *name, bool exists);
 void inodes_saved_reload(struct mount_inodes *inodes, const struct mount_reloaded *reload);
 

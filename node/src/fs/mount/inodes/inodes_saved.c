@@ -3,6 +3,7 @@
 #include "fs/mount/resume/records.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <string.h>
 
@@ -87,10 +88,14 @@ void mount_inodes_saved_update(struct mount_inodes *inodes, struct mount_inode *
     inode->saved_hash = hash;
 }
 
-void inodes_saved_lookups(struct mount_inodes *inodes, const struct mount_inode *inode)
+void mount_inodes_saved_counts(struct mount_inodes *inodes, const struct mount_inode *inode)
 {
     const struct record_lookups record = {.inode = inode->number, .lookups = inode->lookups};
-    mount_journal_append(&inodes->journal, RECORD_LOOKUPS, &record, sizeof record, NULL, 0);
+    const struct record_save_order order = {.number = inode->save.number, .locked_at = inode->save.locked_at};
+    const bool has_order = order.number != 0 || order.locked_at != 0;
+
+    mount_journal_append(&inodes->journal, RECORD_LOOKUPS, &record, sizeof record, &order,
+                         has_order ? sizeof order : 0);
 }
 
 void inodes_saved_name(struct mount_inodes *inodes, const struct mount_name *name, bool exists)
@@ -114,7 +119,7 @@ static void save_once(struct mount_inodes *inodes, struct mount_inode *inode)
     inode->saved_parity = inodes->saved_parity;
     inode->saved_hash = 0;
     mount_inodes_saved_update(inodes, inode);
-    inodes_saved_lookups(inodes, inode);
+    mount_inodes_saved_counts(inodes, inode);
 }
 
 void mount_inodes_saved_write_all(struct mount_inodes *inodes)
@@ -206,6 +211,12 @@ static int restore_lookups(struct mount_inodes *inodes, struct mount_record *fro
         (inode = inodes_tables_find_number(inodes, record.inode)) == NULL)
         return REPLICA_E_CORRUPT;
     inode->lookups = record.lookups;
+
+    struct record_save_order order = {0};
+    (void)mount_journal_shift(from, &order, sizeof order);
+    inode->save.number = order.number;
+    inode->save.locked_at = order.locked_at;
+    inodes->saves_begun = replica_max(inodes->saves_begun, replica_max(order.number, order.locked_at));
     return 0;
 }
 

@@ -17,7 +17,7 @@ enum mount_record_kind {
     RECORD_OPTIONS = 8,    /* as mount_options_encode; only if the mount has options that release 0.4 lacks */
     RECORD_CACHE_TIME = 9, /* uint32 milliseconds; only if the mount has a cache time */
     RECORD_INODE = 10,     /* record_inode */
-    RECORD_LOOKUPS = 11,   /* record_lookups */
+    RECORD_LOOKUPS = 11,   /* record_lookups, and perhaps record_save_order */
     RECORD_NAME = 12,      /* record_name, name */
     RECORD_RELOAD = 13,    /* record_reload */
     RECORD_MOVE = 14,      /* record_move; only in the mount of a tag that has moved */
@@ -95,6 +95,12 @@ struct record_inode {
 
 struct record_lookups {
     uint64_t inode, lookups;
+};
+
+/* It follows a record_lookups if the file has been saved or locked (struct mount_inode_save). Release 0.6
+ * ignores it there, but would refuse a longer record_inode. */
+struct record_save_order {
+    uint64_t number, locked_at;
 };
 
 struct record_name {

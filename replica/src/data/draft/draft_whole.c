@@ -206,6 +206,11 @@ static bool is_worth_sharing(const struct whole *whole)
     uint32_t shared = 0;
     if (whole->base == NULL || whole->cloned)
         return false;
+
+    /* A content of one chunk is never gathered, so it would keep the base's file for good. */
+    if (whole->chunks == 1)
+        return false;
+
     for (uint32_t i = 0; i < whole->chunks; i++)
         shared += is_known(whole, i);
     return shared >= whole->chunks - whole->chunks / 2;

@@ -92,7 +92,7 @@ static int map_page(struct store *store, const struct adding *adding, uint32_t i
     const int rv = page != NULL ? 0 : store_map_learn_page(store, item, index, ids, &page);
     if (rv != 0)
         return rv;
-    if (item->id.length <= REPLICA_CHUNK_SIZE && adding->own_bytes == 0)
+    if (item->id.length <= REPLICA_CHUNK_SIZE && contents_tree_is_hole(&item->id, 0, &ids[0]))
         store_map_set(item, page, 0, (struct store_place){.flags = STORE_HOLE});
     for (uint32_t i = 0; i < page->n; i++) {
         const uint32_t n = replica_merkle_chunk_size(item->id.length, store_chunk(page, i));

@@ -82,6 +82,19 @@ static void a_small_change_costs_a_chunk(void **state)
     end_over(&over);
 }
 
+/* The new content has no bytes of its own, like one that is all zeros. */
+static void a_truncation_to_the_first_chunk_keeps_its_bytes(void **state)
+{
+    struct replica_content_id id;
+    struct over over;
+
+    begin_over(&over, *state);
+    over.size = MIB;
+    assert_int_equal(replica_draft_truncate(over.draft, over.size), 0);
+    adopt_over(&over, 0, &id);
+    end_over(&over);
+}
+
 static void change_at_random(struct over *over, struct support_random *random)
 {
     uint64_t offset = support_random_below(random, over->size + 100000),
@@ -529,6 +542,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         FILES(a_small_change_costs_a_chunk),
+        FILES(a_truncation_to_the_first_chunk_keeps_its_bytes),
         FILES(changes_over_a_base_are_as_of_a_file),
         FILES(drafts_rest_on_drafts),
         FILES(a_draft_takes_over_what_it_rests_on),

@@ -70,7 +70,7 @@ void replica_save_begin(struct replica_save *save, struct replica_path path, boo
 void replica_save_restore(struct replica_save *save, struct replica_path path,
                           enum replica_view_file_state state, const char *sample, uint64_t size,
                           uint64_t now_ms);
-/* After that, if one of the file's writers has opened it with O_APPEND. */
+/* After that, if its writer has opened it with O_APPEND. */
 void replica_save_restore_appender(struct replica_save *save);
 void replica_save_write(struct replica_save *save, const struct replica_save_write *write, uint64_t now_ms);
 /* The writer has closed a descriptor, of which it may have a duplicate. One of the next two events says which. */

@@ -436,8 +436,12 @@ void mount_handles_reopen(struct node_mount *mount)
         reopen_file(mount, handle->inode);
 
     REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
-        if (handle->is_writer)
+        if (handle->is_writer && (handle->opening.begins_save || handle->inode->writers == 1))
             mount_saves_restore_writer(mount, handle);
+
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
+        if (handle->is_writer && handle->opening.appends)
+            mount_saves_restore_appender(mount, handle);
 }
 
 void mount_handles_disown(struct node_mount *mount)

@@ -242,14 +242,22 @@ void mount_saves_restore_writer(struct node_mount *mount, const struct mount_han
     assert(handle->is_writer);
 
     pthread_mutex_lock(&mount->inodes.lock);
-    if (handle->opening.appends)
-        replica_save_restore_appender(&save->rules);
-
-    const bool may_have_hold = handle->opening.begins_save || handle->inode->writers == 1;
-    if (save->rules.state == REPLICA_SAVE_HELD && may_have_hold && handle->id > save->open) {
+    if (save->rules.state == REPLICA_SAVE_HELD && handle->id > save->open) {
         save->open = handle->id;
         save->thread = handle->opening.thread;
     }
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+/* If another open has the hold, this one may never have written, as that of a shell's `exec 9>>file`. */
+void mount_saves_restore_appender(struct node_mount *mount, const struct mount_handle *handle)
+{
+    struct mount_inode_save *save = &handle->inode->save;
+    assert(handle->is_writer && handle->opening.appends);
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    if (save->open == 0 || save->open == handle->id)
+        replica_save_restore_appender(&save->rules);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 

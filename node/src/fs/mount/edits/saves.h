@@ -28,9 +28,10 @@ void mount_saves_note_creation(struct node_mount *mount, struct mount_inode *ino
                                const struct replica_save *save, pid_t thread, uint64_t open);
 /* Loop only. The last node had the file open for writing. */
 void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode);
-/* After that, for each of its writers. The hold belongs to the only one, or else to the last that has created or
- * truncated the file. */
+/* After that, for its only writer, or for each open that has created or truncated it. The hold belongs to the last of them. */
 void mount_saves_restore_writer(struct node_mount *mount, const struct mount_handle *handle);
+/* Finally, for each writer that has opened it with O_APPEND. */
+void mount_saves_restore_appender(struct node_mount *mount, const struct mount_handle *handle);
 
 /* How it continues and ends */
 

@@ -85,7 +85,12 @@ static int pass_chunk(struct pass *pass, uint32_t chunk)
     int rv = store_item_page(store, item, chunk / REPLICA_PAGE_CHUNKS, &page);
     if (rv != 0)
         return rv;
-    file = page->places[chunk % REPLICA_PAGE_CHUNKS].file;
+
+    const uint32_t i = chunk % REPLICA_PAGE_CHUNKS;
+    if (page->places[i].flags & STORE_HOLE && !contents_tree_is_hole(&item->id, chunk, &page->ids[i]))
+        return store_damage_set_aside(store, item, (struct store_place){.file = own});
+
+    file = page->places[i].file;
     rv = file == 0 ? check_hole(pass, chunk, n) : store_read_range(store, item, at, pass->data, n, true);
     if (rv != 0)
         return rv;

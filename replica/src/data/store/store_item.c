@@ -167,17 +167,6 @@ int store_item_add_page(struct store *store, struct store_item *item, uint32_t i
     return 0;
 }
 
-/* A read verifies the bytes of a file against their id, but takes a hole on trust. One damaged bit would turn
- * an absent chunk into zeros. */
-static bool has_false_hole(const struct store_item *item, const struct store_page *page)
-{
-    for (uint32_t i = 0; i < page->n; i++)
-        if (page->places[i].flags & STORE_HOLE &&
-            !contents_tree_is_hole(&item->id, store_chunk(page, i), &page->ids[i]))
-            return true;
-    return false;
-}
-
 static int load_page(struct store *store, struct store_item *item, uint32_t index)
 {
     const bool is_single = item->id.length <= REPLICA_CHUNK_SIZE && !replica_contents_origin_is(&item->id);
@@ -191,8 +180,6 @@ static int load_page(struct store *store, struct store_item *item, uint32_t inde
                                  &page);
     if (rv == 0)
         rv = store_record_read_places(store, &item->id, index, page->places);
-    if (rv == 0 && has_false_hole(item, page))
-        rv = REPLICA_E_CORRUPT;
     if (rv == REPLICA_E_ABSENT && (page != NULL || item->head.known == item->id.length))
         rv = store_record_missing_error(store);
     if (rv != 0)

@@ -107,6 +107,9 @@ static int read_part(struct store *store, struct store_item *item, bool verifies
     if (rv != 0)
         return rv;
     if (part->place.file == 0) {
+        /* One damaged bit turns an absent chunk into a hole, and release 0.6 could record data as one. */
+        if (!contents_tree_is_hole(&item->id, part->chunk, &part->id))
+            return store_damage_set_aside(store, item, (struct store_place){.file = item->head.own});
         memset(part->data, 0, part->n);
         return 0;
     }

@@ -159,6 +159,8 @@ static void changes_over_a_base_are_as_of_a_file(void **state)
             replica_draft_adopt(fixture->contents, replica_draft_number(over.draft), NULL, NULL, &id), 0);
         replica_merkle_content(over.expected, over.size, &expected);
         assert_true(replica_content_id_equal(&id, &expected));
+        if (over.size > 0)
+            expect_bytes(fixture->contents, &id, over.expected);
         end_over(&over);
     }
 }

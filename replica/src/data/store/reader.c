@@ -216,6 +216,13 @@ int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
 
+/* A false hole counts as data, so that a sparse copy reads it, and finds the damage. */
+static bool is_hole(const struct store_item *item, const struct store_page *page, uint32_t chunk)
+{
+    const uint32_t i = chunk % REPLICA_PAGE_CHUNKS;
+    return page->places[i].flags & STORE_HOLE && contents_tree_is_hole(&item->id, chunk, &page->ids[i]);
+}
+
 /* The first chunk from `chunk` on that is data, or a hole. Chunks whose ids are unknown count as data. */
 static uint32_t find_chunk(struct store *store, struct store_item *item, uint32_t chunk, bool data)
 {
@@ -225,7 +232,7 @@ static uint32_t find_chunk(struct store *store, struct store_item *item, uint32_
     while (chunk < chunks) {
         struct store_page *page;
         const bool is_known = store_item_page(store, item, chunk / REPLICA_PAGE_CHUNKS, &page) == 0;
-        if (data != (is_known && page->places[chunk % REPLICA_PAGE_CHUNKS].flags & STORE_HOLE))
+        if (data != (is_known && is_hole(item, page, chunk)))
             return chunk;
         chunk += is_known ? 1 : REPLICA_PAGE_CHUNKS - chunk % REPLICA_PAGE_CHUNKS;
     }

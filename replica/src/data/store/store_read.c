@@ -107,7 +107,7 @@ static int read_part(struct store *store, struct store_item *item, bool verifies
     if (rv != 0)
         return rv;
     if (part->place.file == 0) {
-        /* One damaged bit turns an absent chunk into a hole, and release 0.6 could record data as one. */
+        /* One damaged bit turns an absent chunk into a hole. */
         if (!contents_tree_is_hole(&item->id, part->chunk, &part->id))
             return store_damage_set_aside(store, item, (struct store_place){.file = item->head.own});
         memset(part->data, 0, part->n);
@@ -209,12 +209,24 @@ static int check_file(struct store *store, const struct store_item *item, int ha
                : REPLICA_E_STALE;
 }
 
+/* Release 0.6 could record the only chunk of a content as a hole, with a file of zeros. Reads of a whole
+ * file pass the map by, so they would never find that. */
+static bool is_false_hole(const struct store_item *item)
+{
+    const struct replica_content_id *id = &item->id;
+    return id->length == REPLICA_CHUNK_SIZE && item->head.stored == 0 && !replica_contents_origin_is(id) &&
+           !contents_tree_is_hole(id, 0, (const struct replica_hash *)id->root);
+}
+
 int store_read_open_whole(struct store *store, struct store_item *item, bool hands_out, int *ret_handle)
 {
     const uint64_t file = item->head.own;
     int handle, rv;
     if (!store_is_whole(&item->head))
         return item->head.state >= REPLICA_CONTENTS_FILLED ? REPLICA_E_AGAIN : REPLICA_E_ABSENT;
+    if (is_false_hole(item))
+        return store_damage_set_aside(store, item, (struct store_place){.file = file});
+
     rv = store_file_open(store, file, REPLICA_DISK_READ, &handle);
     if (rv == 0) {
         rv = check_file(store, item, handle);

@@ -220,7 +220,7 @@ int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_
 static bool is_hole(const struct store_item *item, const struct store_page *page, uint32_t chunk)
 {
     const uint32_t i = chunk % REPLICA_PAGE_CHUNKS;
-    return page->places[i].flags & STORE_HOLE && contents_tree_is_hole(&item->id, chunk, &page->ids[i]);
+    return page->places[i].flags & STORE_HOLE && !store_map_is_false_hole(item, page, i);
 }
 
 /* The first chunk from `chunk` on that is data, or a hole. Chunks whose ids are unknown count as data. */

@@ -390,6 +390,9 @@ int store_map_begin(struct store *store, struct store_item *item);
 int store_map_learn_root(struct store *store, struct store_item *item, const struct replica_hash *ids);
 int store_map_learn_page(struct store *store, struct store_item *item, uint32_t index,
                          const struct replica_hash *ids, struct store_page **ret_page);
+/* Whether the map records chunk i of a page as a hole, although its id is not that of zeros. Such a *false hole* is
+ * damage: one flipped bit turns an absent chunk into one. */
+bool store_map_is_false_hole(const struct store_item *item, const struct store_page *page, uint32_t i);
 /* Gives an absent chunk a place. The caller accounts for the file's bytes. */
 void store_map_set(struct store_item *item, struct store_page *page, uint32_t i, struct store_place place);
 /* Lets absent chunks share the places that they have in the source's page. */

@@ -87,7 +87,7 @@ static int pass_chunk(struct pass *pass, uint32_t chunk)
         return rv;
 
     const uint32_t i = chunk % REPLICA_PAGE_CHUNKS;
-    if (page->places[i].flags & STORE_HOLE && !contents_tree_is_hole(&item->id, chunk, &page->ids[i]))
+    if (store_map_is_false_hole(item, page, i))
         return store_damage_set_aside(store, item, (struct store_place){.file = own});
 
     file = page->places[i].file;

@@ -68,6 +68,14 @@ int store_map_learn_page(struct store *store, struct store_item *item, uint32_t 
 
 /* Places */
 
+bool store_map_is_false_hole(const struct store_item *item, const struct store_page *page, uint32_t i)
+{
+    assert(i < page->n);
+
+    return page->places[i].flags & STORE_HOLE &&
+           !contents_tree_is_hole(&item->id, store_chunk(page, i), &page->ids[i]);
+}
+
 void store_map_set(struct store_item *item, struct store_page *page, uint32_t i, struct store_place place)
 {
     const uint32_t n = chunk_size(item, page, i);

@@ -88,6 +88,9 @@ static int locate(struct store *store, struct store_item *item, bool verifies, s
     const int rv = store_item_page(store, item, part->chunk / REPLICA_PAGE_CHUNKS, &page);
     if (rv != 0 || !store_is_present(&page->places[i]))
         return rv != 0 ? rv : REPLICA_E_ABSENT;
+    if (store_map_is_false_hole(item, page, i))
+        return store_damage_set_aside(store, item, (struct store_place){.file = item->head.own});
+
     part->place = page->places[i];
     part->id = page->ids[i];
     part->checksum = !verifies && item->id.length <= REPLICA_CHUNK_SIZE && item->head.has_checksum
@@ -107,9 +110,6 @@ static int read_part(struct store *store, struct store_item *item, bool verifies
     if (rv != 0)
         return rv;
     if (part->place.file == 0) {
-        /* One damaged bit turns an absent chunk into a hole. */
-        if (!contents_tree_is_hole(&item->id, part->chunk, &part->id))
-            return store_damage_set_aside(store, item, (struct store_place){.file = item->head.own});
         memset(part->data, 0, part->n);
         return 0;
     }
@@ -210,8 +210,8 @@ static int check_file(struct store *store, const struct store_item *item, int ha
 }
 
 /* Release 0.6 could record the only chunk of a content as a hole, with a file of zeros. Reads of a whole
- * file pass the map by, so they would never find that. */
-static bool is_false_hole(const struct store_item *item)
+ * file bypass the map, so they would never find that false hole. */
+static bool is_one_false_hole(const struct store_item *item)
 {
     const struct replica_content_id *id = &item->id;
     return id->length == REPLICA_CHUNK_SIZE && item->head.stored == 0 && !replica_contents_origin_is(id) &&
@@ -224,7 +224,7 @@ int store_read_open_whole(struct store *store, struct store_item *item, bool han
     int handle, rv;
     if (!store_is_whole(&item->head))
         return item->head.state >= REPLICA_CONTENTS_FILLED ? REPLICA_E_AGAIN : REPLICA_E_ABSENT;
-    if (is_false_hole(item))
+    if (is_one_false_hole(item))
         return store_damage_set_aside(store, item, (struct store_place){.file = file});
 
     rv = store_file_open(store, file, REPLICA_DISK_READ, &handle);

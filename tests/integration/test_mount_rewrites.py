@@ -121,6 +121,23 @@ class Ordinary(Mounted):
         self.wait_for_timer()
         self.assertEqual(self.published("log"), b"step 1")
 
+    def test_an_idle_appender_does_not_make_a_save_a_log_after_a_crash(self) -> None:
+        """A shell opens a file in this way to lock it: `exec 9>>file`."""
+        script = ('import sys; file = open(sys.argv[1], "wb", buffering=0); file.write(b"{"); idle = open(sys.argv[1], "ab");'
+                  'print(flush=True); input(); file.write(b"}"); file.close(); idle.close()')
+        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", script, f"{self.top}/config"], stdin=subprocess.PIPE,
+                                                    stdout=subprocess.PIPE, bufsize=0))
+        self.addCleanup(writer.kill)
+        writer.stdout.readline()
+
+        self.node.kill()
+        self.node.start()
+        self.wait_for_timer()
+        self.assertIn(self.published("config"), (None, b""))  # A shared mount has committed the creation.
+
+        writer.stdin.write(b"\n")
+        self.wait_published("config", b"{}")
+
 
 class Shared(Ordinary):
     OPTIONS = ("--shared",)

@@ -40,7 +40,10 @@ class PowerCut:
         """A rename may have been undone, so any version of a file that once had this name counts."""
         inodes = {self.states[instant].entries[path].inode for instant in self._instants_of(path)}
         for inode in inodes:
-            for _, entry in self.history.versions(path, inode, self.first, self.last):
+            for name, entry in self.history.versions(path, inode, self.first, self.last):
+                # A file that was being saved at the last commit keeps its published version, also through a rename.
+                if entry.role.is_unfinished and self.before.get(name) == value:
+                    return True
                 if entry.role.is_log and entry.value.startswith(value):
                     return True
                 if entry.value == value and (not entry.role.is_unfinished or entry.role.was_meant):

@@ -120,19 +120,16 @@ run_part() {
         check release -R '^sim.seeds$'
         ;;
     slow)
-        use_previous_release
         except=judge
         check release -L gate
         ;;
     slow-disk)
-        use_previous_release
         build release
         export REMORA_TEST_SEED="$REMORA_SEED"
         wrapper="/usr/bin/python3 tests/integration/on_slow_disk.py"
         run_ctest release -j "$(nproc)" -L slow-disk
         ;;
     differential)
-        use_previous_release
         export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15 REMORA_TEST_SEED="$REMORA_SEED"
         export REMORA_TRIAL_SEEDS="$REMORA_SEED..$((REMORA_SEED + 7))"
         check release -L differential
@@ -177,7 +174,6 @@ run_part() {
             LC_ALL=C sort | split -n "r/${1#*-}/3" | xargs sh tests/kernel.sh build/release
         ;;
     older)
-        use_previous_release
         REMORA_0_2=${REMORA_0_2:-$(sh tests/older.sh d3faa193)}
         REMORA_0_3=${REMORA_0_3:-$(sh tests/older.sh 17988280)}
         REMORA_0_4=${REMORA_0_4:-$(sh tests/older.sh 065e0653)}
@@ -186,7 +182,6 @@ run_part() {
         check release -R "^integration.($(tests_using 'needs_previous|needs_refused'))\$"
         ;;
     power-cuts)
-        use_previous_release
         install_packages xfsprogs eatmydata
         check release -R '^integration.test_power_cuts$'
         ;;
@@ -378,6 +373,7 @@ install_packages libcmocka-dev mold
     [ $run != gate ] || sh tests/s3_clients.sh
     [ $run != gate ] || sh tests/pjdfstest.sh
 )
+[ $run != gate ] || use_previous_release # A part that skips the tests of upgrades would fail.
 export REMORA_SEED="${REMORA_SEED:-$seed}"
 # With PYTHONDONTWRITEBYTECODE, each of the tests' many processes would compile its support modules again.
 /usr/bin/python3 -m compileall -q -x '/test_' tests/integration
@@ -394,9 +390,7 @@ done
 
 beside=
 if [ -n "$waiting" ] && [ -n "$computing" ]; then
-    # Both sides need these, and must not build them at once.
-    build release
-    use_previous_release
+    build release # Both sides need it.
 
     echo "=== beside the other parts, with the output in build/logs/beside.log:$waiting"
     # A shell starts background commands with these signals ignored, and then Ctrl-C would not end them.

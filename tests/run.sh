@@ -179,6 +179,7 @@ run_part() {
         REMORA_0_4=${REMORA_0_4:-$(sh tests/older.sh 065e0653)}
         REMORA_0_5=${REMORA_0_5:-$(sh tests/older.sh e1f30c3b)}
         export REMORA_0_2 REMORA_0_3 REMORA_0_4 REMORA_0_5 REMORA_ONLY_OLDER=1
+        except=judge # Their own parts install their tools, and run these cases too.
         check release -R "^integration.($(tests_using 'needs_previous|needs_refused'))\$"
         ;;
     power-cuts)

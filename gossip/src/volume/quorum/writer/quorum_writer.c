@@ -100,6 +100,8 @@ void quorum_writer_free(struct commit *commit)
 static void remove_commit(struct gossip_quorum *quorum, struct commit *commit)
 {
     size_t at = 0;
+    assert(commit->later_n == 0); /* Nobody else would answer them. */
+
     while (at < quorum->commits_n && quorum->commits[at] != commit)
         at++;
     assert(at < quorum->commits_n);
@@ -267,6 +269,17 @@ static enum replica_commit_cause find_cause(const struct commit *commit)
     return cause;
 }
 
+/* There was nothing to freeze, and the callers know. Those who came during an earlier part still need their commit. */
+static void end_unbegun(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
+{
+    assert(commit->callers_n == 0);
+
+    if (commit->later_n == 0)
+        remove_commit(quorum, commit);
+    else
+        commit->again = update->again = true;
+}
+
 /* Begins with what is dirty now; without anything dirty the callers are answered at once. */
 static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
                         const struct gossip_quorum_event *event, struct gossip_update *update)
@@ -279,7 +292,7 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     if (view == NULL) {
         quorum_writer_answer_code(commit, REPLICA_E_NOTFOUND, "the view was closed before this commit began",
                                   false, update);
-        remove_commit(quorum, commit);
+        end_unbegun(quorum, commit, update);
         return 0;
     }
     memset(&commit->stamp, 0, sizeof commit->stamp);
@@ -303,7 +316,7 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     }
     if (rv == REPLICA_E_NOTFOUND) {
         quorum_writer_end_answer(quorum, commit, update);
-        remove_commit(quorum, commit);
+        end_unbegun(quorum, commit, update);
         return 0;
     }
     if (rv != 0)

@@ -159,10 +159,14 @@ class Reload:
             parent = self.model.paths.get(os.path.dirname(path))
             if parent is not None and path in self.model.paths:
                 parent.has_exact_times = False
-        for path in unshared:
-            old[path].locks = self.model.paths[path].locks = None
-        for path in followed:
-            self.model.paths[path].locks = None
+        self._stop_locking([*unspecified, *(old[path] for path in unshared), *(self.model.paths[path] for path in unshared + followed)])
+
+    def _stop_locking(self, files: list[File]) -> None:
+        """That includes their earlier versions, because closing any file releases the process's `fcntl` locks on all that share them."""
+        names = {file.locks for file in files}
+        for file in self.model.files.values():
+            if file.locks in names:
+                file.locks = None
 
     def _change_names(self) -> None:
         root = self.model.root

@@ -258,9 +258,14 @@ class Claim:
         self.release_lock(pod)
 
     def sync(self, pod):
+        """If the pod has a file open, its commit takes that one, but not those that other pods are saving."""
         self.call(pod, "sync")
-        if not self.is_shared and not self.is_manual:
-            self.commit_model(is_explicit=True)
+        if self.is_shared or self.is_manual:
+            return
+
+        if pod.open:
+            self.files[pod.open[0]].is_rewritten = False
+        self.commit_model(is_explicit=pod.open is None)
 
     # Rounds
 

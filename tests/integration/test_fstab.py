@@ -290,7 +290,9 @@ class Beneath(Host):
         self.sh("mkdir runs; touch runs/old; mkfifo /tmp/begun /tmp/saved")
         self.assertNotIn("beneath", self.sh("remora run -v work:runs -- touch runs/inside"))
 
-        self.sh("(cat /tmp/begun; mkdir runs/exp; touch -d 2001-01-01 runs/exp/last.pt; remora status >/tmp/status || true; : >/tmp/saved) >/dev/null 2>&1 &")
+        # File times come from the kernel's coarse clock, so a file from the mount's first tick (at most 10 ms) looks older than the mount.
+        self.sh("(cat /tmp/begun; sleep 0.05; mkdir runs/exp; touch -d 2001-01-01 runs/exp/last.pt;"
+                " remora status >/tmp/status || true; : >/tmp/saved) >/dev/null 2>&1 &")
         said = self.sh("remora run -q -v work:runs -- sh -c ': >/tmp/begun; cat /tmp/saved'")
 
         finding = "1 file is beneath the mount point /mnt/home/runs, and not in the volume: exp/last.pt"

@@ -108,10 +108,9 @@ class Ordinary(Mounted):
         wait_for("nothing is set aside", lambda: b"lost+found" in self.voter.cli("ls", "v").stdout)
         self.assert_set_aside("model")
 
-    def test_an_appended_log_stays_a_log_through_a_crash(self) -> None:
-        """The text has no line end, so the next node cannot take it for a log by its age."""
-        script = 'import sys; file = open(sys.argv[1], "ab", buffering=0); file.write(b"step 1"); print(flush=True); input()'
-        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", script, f"{self.top}/log"], stdin=subprocess.PIPE,
+    def crash_node_under(self, script: str, name: str) -> subprocess.Popen:
+        """Kills the node when the script has printed a line, and waits for a background commit of the next node."""
+        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", script, f"{self.top}/{name}"], stdin=subprocess.PIPE,
                                                     stdout=subprocess.PIPE, bufsize=0))
         self.addCleanup(writer.kill)
         writer.stdout.readline()
@@ -119,20 +118,19 @@ class Ordinary(Mounted):
         self.node.kill()
         self.node.start()
         self.wait_for_timer()
+        return writer
+
+    def test_an_appended_log_stays_a_log_through_a_crash(self) -> None:
+        """The text has no line end, so the next node cannot take it for a log by its age."""
+        script = 'import sys; file = open(sys.argv[1], "ab", buffering=0); file.write(b"step 1"); print(flush=True); input()'
+        self.crash_node_under(script, "log")
         self.assertEqual(self.published("log"), b"step 1")
 
     def test_an_idle_appender_does_not_make_a_save_a_log_after_a_crash(self) -> None:
         """A shell opens a file in this way to lock it: `exec 9>>file`."""
         script = ('import sys; file = open(sys.argv[1], "wb", buffering=0); file.write(b"{"); idle = open(sys.argv[1], "ab");'
                   'print(flush=True); input(); file.write(b"}"); file.close(); idle.close()')
-        writer = self.enterContext(subprocess.Popen([sys.executable, "-c", script, f"{self.top}/config"], stdin=subprocess.PIPE,
-                                                    stdout=subprocess.PIPE, bufsize=0))
-        self.addCleanup(writer.kill)
-        writer.stdout.readline()
-
-        self.node.kill()
-        self.node.start()
-        self.wait_for_timer()
+        writer = self.crash_node_under(script, "config")
         self.assertIn(self.published("config"), (None, b""))  # A shared mount has committed the creation.
 
         writer.stdin.write(b"\n")

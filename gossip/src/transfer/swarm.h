@@ -707,6 +707,8 @@ int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
 void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Whether a run of chunks of a large content may be requested now. The run may be shortened. */
 bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
+/* The same for a run that this node has leased. Its first chunk does not wait for an eviction that only the rest needs. */
+bool swarm_space_admits_leased(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
 /* Reports refusals to those who want the content. True: the fetch pauses until its next search. */
 bool swarm_space_report(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);
 /* A piece has found no space. True: the fetch reserves its space again, or has ended. False: it has tried that already. */

@@ -327,7 +327,7 @@ static uint32_t start_download(struct gossip_swarm *swarm, struct swarm_fetch *f
     struct swarm_run run = {(uint8_t)piece.kind, piece.index, (n < rest ? n : rest) - 1};
     struct replica_extent extent;
     struct swarm_job *job;
-    if (piece.kind == REPLICA_PIECE_CHUNK && !swarm_space_admits(swarm, fetch, &run))
+    if (piece.kind == REPLICA_PIECE_CHUNK && !swarm_space_admits_leased(swarm, fetch, &run))
         return 0;
     extent = replica_extent_part(&location->extent, slot, run.following + 1);
     job = swarm_import_new_job(swarm, fetch, SWARM_JOB_LOADING);

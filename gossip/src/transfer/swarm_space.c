@@ -111,9 +111,9 @@ void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
     }
 }
 
-static uint64_t bytes_in_flight(const struct swarm_fetch *fetch)
+static uint64_t bytes_in_flight(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes = swarm_import_bytes_in_flight(swarm, fetch);
     REPLICA_LIST_EACH (const struct swarm_request, request, &fetch->requests, in_fetch)
         if (request->kind == REPLICA_PIECE_CHUNK)
             bytes += swarm_bit_count(&request->missing, 64) * REPLICA_CHUNK_SIZE;
@@ -146,7 +146,7 @@ static int admit_whole(struct gossip_swarm *swarm, struct swarm_fetch *fetch)
 static int admit_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
     const bool is_prefetch = !swarm_space_is_demanded(fetch, run->index);
-    const uint64_t in_flight = bytes_in_flight(fetch) + swarm_import_bytes_in_flight(swarm, fetch);
+    const uint64_t in_flight = bytes_in_flight(swarm, fetch);
     int rv = reserve(swarm, fetch, in_flight + (run->following + 1) * REPLICA_CHUNK_SIZE, is_prefetch, true);
     if (rv != 0 && rv != REPLICA_E_AGAIN && run->following > 0 && !is_prefetch) {
         run->following = 0;
@@ -157,25 +157,50 @@ static int admit_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch, stru
     return rv;
 }
 
-bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
+static int admit(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
 {
-    int rv = REPLICA_E_BUSY;
-    if (!swarm_buffer_admits(swarm, fetch, run)) {
-        rv = REPLICA_E_AGAIN;
-    } else if (!swarm_fetch_is_wanted_whole(fetch)) {
-        rv = admit_run(swarm, fetch, run);
-    } else if (!fetch->large->follows || swarm_fetch_is_urgent(fetch)) {
-        rv = admit_whole(swarm, fetch);
-        if (rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_AGAIN &&
-            swarm_space_is_demanded(fetch, run->index))
-            rv = admit_run(swarm, fetch, run);
-    }
+    if (!swarm_fetch_is_wanted_whole(fetch))
+        return admit_run(swarm, fetch, run);
+    if (fetch->large->follows && !swarm_fetch_is_urgent(fetch))
+        return REPLICA_E_BUSY;
+
+    const int rv = admit_whole(swarm, fetch);
+    const bool is_refused = rv != 0 && rv != REPLICA_E_ABSENT && rv != REPLICA_E_AGAIN;
+    return is_refused && swarm_space_is_demanded(fetch, run->index) ? admit_run(swarm, fetch, run) : rv;
+}
+
+/* Returns whether the run may be requested. */
+static bool note_admission(struct gossip_swarm *swarm, struct swarm_fetch *fetch, int rv)
+{
     if (rv == REPLICA_E_ABSENT) /* The content was removed. The piece's arrival restarts the fetch. */
         rv = 0;
     fetch->large->lacks_space = rv != 0;
     if (rv != 0)
         swarm_holder_look_later(swarm, fetch);
     return rv == 0;
+}
+
+bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
+{
+    if (!swarm_buffer_admits(swarm, fetch, run))
+        return note_admission(swarm, fetch, REPLICA_E_AGAIN);
+    return note_admission(swarm, fetch, admit(swarm, fetch, run));
+}
+
+bool swarm_space_admits_leased(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run)
+{
+    if (!swarm_buffer_admits(swarm, fetch, run))
+        return note_admission(swarm, fetch, REPLICA_E_AGAIN);
+
+    /* A refused eviction is reported only in the step that follows it, and a lease arrives in a later one. If the
+     * run waited for its eviction, the import would ask for the lease and for the eviction in turns, without end. */
+    int rv = admit(swarm, fetch, run);
+    if (rv == REPLICA_E_AGAIN &&
+        reserve(swarm, fetch, bytes_in_flight(swarm, fetch) + REPLICA_CHUNK_SIZE, false, false) == 0) {
+        run->following = 0;
+        rv = 0;
+    }
+    return note_admission(swarm, fetch, rv);
 }
 
 /* Refusals */

@@ -1,7 +1,7 @@
 /* The control connections of the shipped transport (node/src/backends/transport/transport.h).
  *
  * A message uses any connection with its receiver's store, whoever has dialled it, and waits a few seconds if
- * there is none. The sender also dials, unless its peer forbids that:
+ * there is none. The sender also dials, unless its peer forbids that. Each address of a store has its own dial:
  *
  *   IDLE ──a message──▶ DIALLING ──answered──▶ CONNECTED ──broken──▶ DIALLING
  *    ▲                     │                       │
@@ -23,6 +23,7 @@
 #define SILENT_MS    20000  /* until a connection over a cut path is closed */
 #define IDLE_MS      120000 /* until an unused one is */
 #define ACCEPTED_MAX 2      /* of one store: twins have one each */
+#define DIALS_MAX    2      /* likewise */
 
 enum dial_state { DIAL_IDLE, DIAL_DIALLING, DIAL_CONNECTED };
 
@@ -31,17 +32,26 @@ struct route_key {
     struct replica_id store;
 };
 
+struct dial {
+    enum dial_state state;
+    char endpoint[32];
+    uint64_t dialled_ms, failed_ms; /* failed_ms 0: the latest attempt has not failed */
+    struct route_key peer;          /* the other end of the connection */
+    uint64_t used_ms, passed_ms;    /* when it last carried a message; when its path was last whole */
+};
+
+/* A connection is named by the dial that has made it. */
+struct dial_key {
+    struct route_key route;
+    uint64_t index;
+};
+
 /* All that one process has to do with one store. */
 struct route {
     struct route_key key;
 
-    enum dial_state state;
-    char endpoint[32];
-    uint64_t dialled_ms, failed_ms; /* failed_ms 0: the latest dial has not failed */
-    struct route_key peer;          /* the other end of the connection */
-    uint64_t used_ms, passed_ms;    /* when it last carried a message; when its path was last whole */
-
-    struct route_key accepted[ACCEPTED_MAX]; /* the diallers' routes, the newest first */
+    struct dial dials[DIALS_MAX];
+    struct dial_key accepted[ACCEPTED_MAX]; /* the newest first */
     size_t accepted_n;
 
     struct event *first, *last; /* waiting since their at_ms */
@@ -60,6 +70,25 @@ static struct route *take_route(struct world *world, struct route_key key)
     if (route == NULL)
         abort();
     return route;
+}
+
+static struct dial *find_dial(const struct world *world, struct dial_key key)
+{
+    assert(key.index < DIALS_MAX);
+    return &find_route(world, key.route)->dials[key.index];
+}
+
+static size_t count_dials(const struct route *route, enum dial_state state)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < DIALS_MAX; i++)
+        n += route->dials[i].state == state;
+    return n;
+}
+
+static bool is_connected(const struct route *route)
+{
+    return count_dials(route, DIAL_CONNECTED) > 0 || route->accepted_n > 0;
 }
 
 static struct route_key key_of(const struct world *world, size_t node, const struct replica_id *store)
@@ -91,7 +120,7 @@ static void tell_peer(struct world *world, const struct route *route, enum gossi
     memcpy(event->bytes, text, event->size);
     event->type = (uint8_t)kind;
     event->store = route->key.store;
-    event->passed = route->state == DIAL_CONNECTED || route->accepted_n > 0;
+    event->passed = is_connected(route);
     queue_push(&world->queue, event);
 }
 
@@ -118,48 +147,55 @@ static struct event *pop_waiting(struct route *route)
     return event;
 }
 
-/* The dialler's route of the connection that a message for that endpoint takes, or NULL. */
-static struct route *choose_connection(const struct world *world, struct route *route, const char *endpoint)
+/* The connection that a message for that endpoint takes. */
+static struct dial_key choose_connection(const struct world *world, const struct route *route,
+                                         const char *endpoint)
 {
-    if (route->state == DIAL_CONNECTED && strcmp(route->endpoint, endpoint) == 0)
-        return route;
-    for (size_t i = 0; i < route->accepted_n; i++)
-        if (strcmp(world->nodes[route->accepted[i].node].endpoint, endpoint) == 0)
-            return find_route(world, route->accepted[i]);
+    assert(is_connected(route));
 
-    if (route->state == DIAL_CONNECTED)
-        return route;
-    return route->accepted_n > 0 ? find_route(world, route->accepted[0]) : NULL;
+    for (size_t i = 0; i < DIALS_MAX; i++)
+        if (route->dials[i].state == DIAL_CONNECTED && strcmp(route->dials[i].endpoint, endpoint) == 0)
+            return (struct dial_key){route->key, i};
+    for (size_t i = 0; i < route->accepted_n; i++)
+        if (strcmp(world->nodes[route->accepted[i].route.node].endpoint, endpoint) == 0)
+            return route->accepted[i];
+
+    for (size_t i = 0; i < DIALS_MAX; i++)
+        if (route->dials[i].state == DIAL_CONNECTED)
+            return (struct dial_key){route->key, i};
+    return route->accepted[0];
 }
 
-static void carry(struct world *world, const struct route *route, struct route *connection,
-                  struct event *event)
+static void carry(struct world *world, const struct route *route, const char *endpoint, struct event *event)
 {
-    const struct route_key receiver = connection == route ? route->peer : connection->key;
-    assert(connection->state == DIAL_CONNECTED);
+    const struct dial_key key = choose_connection(world, route, endpoint);
+    struct dial *dial = find_dial(world, key);
+    const struct route_key receiver = key.route.node == route->key.node ? dial->peer : key.route;
+    assert(dial->state == DIAL_CONNECTED);
 
-    connection->used_ms = world->now_ms;
+    dial->used_ms = world->now_ms;
     network_deliver(world, event, is_running(world, receiver) ? receiver.node : WORLD_NODE_NONE);
 }
 
+/* Messages wait only for the first connection, so their endpoints make no difference. */
 static void send_waiting(struct world *world, struct route *route)
 {
-    struct route *connection = choose_connection(world, route, route->endpoint);
-    while (connection != NULL && route->first != NULL)
-        carry(world, route, connection, pop_waiting(route));
+    while (route->first != NULL)
+        carry(world, route, "", pop_waiting(route));
 }
 
 /* Connecting */
 
-static void disconnect(struct world *world, struct route *route)
+static void disconnect(struct world *world, struct dial_key key)
 {
-    struct route *acceptor = find_route(world, route->peer);
-    assert(route->state == DIAL_CONNECTED);
+    struct dial *dial = find_dial(world, key);
+    struct route *acceptor = find_route(world, dial->peer);
+    assert(dial->state == DIAL_CONNECTED);
 
-    route->state = DIAL_IDLE;
-    tell_peer(world, route, GOSSIP_CONTACT_CLOSED, "");
+    dial->state = DIAL_IDLE;
+    tell_peer(world, find_route(world, key.route), GOSSIP_CONTACT_CLOSED, "");
     for (size_t i = 0; acceptor != NULL && i < acceptor->accepted_n; i++) {
-        if (memcmp(&acceptor->accepted[i], &route->key, sizeof route->key) != 0)
+        if (memcmp(&acceptor->accepted[i], &key, sizeof key) != 0)
             continue;
         acceptor->accepted_n--;
         memmove(&acceptor->accepted[i], &acceptor->accepted[i + 1],
@@ -169,7 +205,7 @@ static void disconnect(struct world *world, struct route *route)
     }
 }
 
-static void accept_connection(struct world *world, struct route_key key, struct route_key dialler)
+static void accept_connection(struct world *world, struct route_key key, struct dial_key dialler)
 {
     char address[GOSSIP_ENDPOINT_MAX + 1];
     struct route *route = take_route(world, key);
@@ -179,61 +215,86 @@ static void accept_connection(struct world *world, struct route_key key, struct 
     route->accepted_n += route->accepted_n < ACCEPTED_MAX;
 
     /* The peer is running now, so the next message dials it afresh. */
-    if (route->state == DIAL_DIALLING && route->failed_ms != 0)
-        route->state = DIAL_IDLE;
-    route->failed_ms = 0;
+    for (struct dial *dial = route->dials; dial < route->dials + DIALS_MAX; dial++) {
+        if (dial->state == DIAL_DIALLING && dial->failed_ms != 0)
+            dial->state = DIAL_IDLE;
+        dial->failed_ms = 0;
+    }
 
-    nat_source_address(world, dialler.node, key.node, address);
+    nat_source_address(world, dialler.route.node, key.node, address);
     tell_peer(world, route, GOSSIP_CONTACT_ACCEPTED, address);
     send_waiting(world, route);
 }
 
-static void try_dial(struct world *world, struct route_key key)
+static void try_dial(struct world *world, struct dial_key key)
 {
-    struct route *route = find_route(world, key);
-    const size_t to = nat_resolve(world, key.node, route->endpoint);
-    assert(route->state == DIAL_DIALLING);
+    struct dial *dial = find_dial(world, key);
+    const size_t from = key.route.node, to = nat_resolve(world, from, dial->endpoint);
+    assert(dial->state == DIAL_DIALLING);
 
-    if (to == WORLD_NODE_NONE || world->nodes[to].peer == NULL || is_cut(world, key.node, to) ||
-        !replica_id_equal(&world->nodes[to].disk.store, &key.store))
+    if (to == WORLD_NODE_NONE || world->nodes[to].peer == NULL || is_cut(world, from, to) ||
+        !replica_id_equal(&world->nodes[to].disk.store, &key.route.store))
         return;
 
-    const struct route_key peer = key_of(world, to, &world->nodes[key.node].disk.store);
-    route->state = DIAL_CONNECTED;
-    route->peer = peer;
-    route->failed_ms = 0;
-    route->used_ms = route->passed_ms = world->now_ms;
-    tell_peer(world, route, GOSSIP_CONTACT_DIALLED, route->endpoint);
+    const struct route_key peer = key_of(world, to, &world->nodes[from].disk.store);
+    dial->state = DIAL_CONNECTED;
+    dial->peer = peer;
+    dial->failed_ms = 0;
+    dial->used_ms = dial->passed_ms = world->now_ms;
+    tell_peer(world, find_route(world, key.route), GOSSIP_CONTACT_DIALLED, dial->endpoint);
     accept_connection(world, peer, key);
-    send_waiting(world, find_route(world, key));
+    send_waiting(world, find_route(world, key.route));
 }
 
-static void begin_dial(struct world *world, struct route *route)
+static void begin_dial(struct world *world, struct dial_key key)
 {
-    route->state = DIAL_DIALLING;
-    route->dialled_ms = world->now_ms;
-    route->failed_ms = 0;
-    try_dial(world, route->key);
+    struct dial *dial = find_dial(world, key);
+
+    dial->state = DIAL_DIALLING;
+    dial->dialled_ms = world->now_ms;
+    dial->failed_ms = 0;
+    try_dial(world, key);
+}
+
+/* The dial of that endpoint, or else the one to replace: an unconnected one if possible, and the least recently used. */
+static size_t choose_dial(const struct route *route, const char *endpoint)
+{
+    size_t chosen = 0;
+    uint64_t chosen_ms = UINT64_MAX;
+
+    for (size_t i = 0; i < DIALS_MAX; i++) {
+        const struct dial *dial = &route->dials[i];
+        const uint64_t used_ms = dial->state == DIAL_CONNECTED ? dial->used_ms + 1 : 0;
+        if (strcmp(dial->endpoint, endpoint) == 0 || dial->endpoint[0] == '\0')
+            return i;
+        if (used_ms < chosen_ms) {
+            chosen = i;
+            chosen_ms = used_ms;
+        }
+    }
+    return chosen;
 }
 
 static void dial_if_due(struct world *world, struct route *route, const char *endpoint)
 {
+    const struct dial_key key = {route->key, choose_dial(route, endpoint)};
+    struct dial *dial = &route->dials[key.index];
     const size_t n = strlen(endpoint);
-    if (n >= sizeof route->endpoint) /* No simulated node has such an address. */
+    if (n >= sizeof dial->endpoint) /* No simulated node has such an address. */
         return;
 
-    if (strcmp(route->endpoint, endpoint) != 0) {
-        if (route->state == DIAL_CONNECTED)
-            disconnect(world, route);
-        memcpy(route->endpoint, endpoint, n + 1);
-        begin_dial(world, route);
+    if (strcmp(dial->endpoint, endpoint) != 0) {
+        if (dial->state == DIAL_CONNECTED)
+            disconnect(world, key);
+        memcpy(dial->endpoint, endpoint, n + 1);
+        begin_dial(world, key);
         return;
     }
 
     const bool is_resting =
-        route->accepted_n > 0 && route->failed_ms != 0 && world->now_ms < route->failed_ms + REDIAL_MS;
-    if (route->state == DIAL_IDLE && !is_resting)
-        begin_dial(world, route);
+        route->accepted_n > 0 && dial->failed_ms != 0 && world->now_ms < dial->failed_ms + REDIAL_MS;
+    if (dial->state == DIAL_IDLE && !is_resting)
+        begin_dial(world, key);
 }
 
 /* A message for an address is dialled there, and so connects the sender with whichever store answers. */
@@ -261,9 +322,8 @@ void connection_send(struct world *world, struct event *event, const struct repl
         dial_if_due(world, route, endpoint);
 
     route = find_route(world, key);
-    struct route *connection = choose_connection(world, route, endpoint);
-    if (connection != NULL) {
-        carry(world, route, connection, event);
+    if (is_connected(route)) {
+        carry(world, route, endpoint, event);
         return;
     }
 
@@ -278,52 +338,60 @@ void connection_send(struct world *world, struct event *event, const struct repl
 
 /* Time */
 
-static void tick_connected(struct world *world, struct route *route)
+static void tick_connected(struct world *world, struct dial_key key)
 {
-    if (!is_cut(world, route->key.node, route->peer.node))
-        route->passed_ms = world->now_ms;
+    struct dial *dial = find_dial(world, key);
+    if (!is_cut(world, key.route.node, dial->peer.node))
+        dial->passed_ms = world->now_ms;
 
-    const bool is_broken = !is_running(world, route->peer) || world->nodes[route->peer.node].nat.is_closed ||
-                           world->now_ms >= route->passed_ms + SILENT_MS;
-    if (is_broken || world->now_ms >= route->used_ms + IDLE_MS)
-        disconnect(world, route);
+    const bool is_broken = !is_running(world, dial->peer) || world->nodes[dial->peer.node].nat.is_closed ||
+                           world->now_ms >= dial->passed_ms + SILENT_MS;
+    if (is_broken || world->now_ms >= dial->used_ms + IDLE_MS)
+        disconnect(world, key);
     if (is_broken)
-        begin_dial(world, route);
+        begin_dial(world, key);
 }
 
-static void tick_dialling(struct world *world, struct route *route)
+static void tick_dialling(struct world *world, struct dial_key key)
 {
-    if (route->failed_ms == 0 && world->now_ms >= route->dialled_ms + FAIL_MS) {
-        route->failed_ms = world->now_ms;
-        tell_peer(world, route, GOSSIP_CONTACT_DIAL_FAILED, route->endpoint);
+    struct dial *dial = find_dial(world, key);
+    if (dial->failed_ms == 0 && world->now_ms >= dial->dialled_ms + FAIL_MS) {
+        dial->failed_ms = world->now_ms;
+        tell_peer(world, find_route(world, key.route), GOSSIP_CONTACT_DIAL_FAILED, dial->endpoint);
     }
 
-    if (world->now_ms >= route->dialled_ms + GIVE_UP_MS)
-        route->state = DIAL_IDLE;
+    if (world->now_ms >= dial->dialled_ms + GIVE_UP_MS)
+        dial->state = DIAL_IDLE;
     else
-        try_dial(world, route->key);
+        try_dial(world, key);
 }
 
 static void tick_route(struct world *world, struct route_key key)
 {
     struct route *route = find_route(world, key);
     const bool has_ended = !is_running(world, key);
+    const size_t dials_n = DIALS_MAX - count_dials(route, DIAL_IDLE);
 
     while (route->first != NULL && (has_ended || world->now_ms > route->first->at_ms + WAIT_MS))
         network_deliver(world, pop_waiting(route), WORLD_NODE_NONE);
-    if (has_ended && route->state == DIAL_CONNECTED)
-        disconnect(world, route);
-    if (has_ended || (route->state == DIAL_IDLE && route->accepted_n == 0 && route->first == NULL)) {
+    for (size_t i = 0; i < DIALS_MAX; i++)
+        if (has_ended && route->dials[i].state == DIAL_CONNECTED)
+            disconnect(world, (struct dial_key){key, i});
+    if (has_ended || (dials_n == 0 && route->accepted_n == 0 && route->first == NULL)) {
         replica_set_remove(&world->routes, &key);
         return;
     }
 
     world->nodes[key.node].connections_n += route->accepted_n;
-    world->nodes[key.node].dials_n += route->state != DIAL_IDLE;
-    if (route->state == DIAL_CONNECTED)
-        tick_connected(world, route);
-    else if (route->state == DIAL_DIALLING)
-        tick_dialling(world, route);
+    world->nodes[key.node].dials_n += dials_n;
+    for (size_t i = 0; i < DIALS_MAX; i++) {
+        const struct dial_key dial = {key, i};
+        const enum dial_state state = find_dial(world, dial)->state;
+        if (state == DIAL_CONNECTED)
+            tick_connected(world, dial);
+        else if (state == DIAL_DIALLING)
+            tick_dialling(world, dial);
+    }
 }
 
 static void plan_tick(struct world *world)

@@ -31,7 +31,14 @@ static void draw_crowd(struct drawing *drawing)
 
 void draw_images(struct drawing *drawing)
 {
-    drawing->plan->settings[SETTING_BUNDLE] = draw(drawing, 32, 256);
+    int64_t *settings = drawing->plan->settings;
+
+    /* These segments are thousands of times smaller than real ones, and every few of them take a round trip. They
+     * grow with the delay, because a cache on a slow network would otherwise need minutes for each bundle. */
+    settings[SETTING_BUNDLE] = draw(drawing, 32, 256);
+    if (settings[SETTING_BUNDLE] < settings[SETTING_DELAY_MAX])
+        settings[SETTING_BUNDLE] = settings[SETTING_DELAY_MAX];
+
     for (int64_t n = draw(drawing, 0, 8); n > 0; n--)
         draw_tag(drawing);
     for (int64_t n = draw(drawing, 1, 3); n > 0; n--)

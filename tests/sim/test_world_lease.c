@@ -4,6 +4,7 @@
 #include "tag_support.h"
 
 #include "replica/merkle.h"
+#include "sim/purge.h"
 
 #define VOTERS 3
 #define WRITER 3 /* the two caches */
@@ -297,6 +298,64 @@ static void a_forgotten_commit_is_not_published_again(void **state)
     return_in_doubt(&three, commit_and_be_forgotten(&three));
 }
 
+static void purge(struct test_three *three, const char *path)
+{
+    assert_int_equal(world_view_reload(three->world, 0, &three->views[0]), 0);
+    assert_int_equal(
+        world_call_wait(three->world, world_purge_start(three->world, 0, &three->views[0], path)), 0);
+    world_run_for(three->world, 15000);
+}
+
+/* Neither the view nor its next commit has the file. */
+static void expect_purged(struct test_three *three, struct replica_id view)
+{
+    struct replica_buffer read = {0};
+
+    assert_int_equal(world_view_read(three->world, WRITER, &view, "old", &read), REPLICA_E_NOTFOUND);
+    assert_int_equal(world_view_commit(three->world, WRITER, &view), REPLICA_E_INDETERMINATE);
+    assert_int_equal(world_view_commit(three->world, WRITER, &view), 0);
+    assert_int_equal(world_view_reload(three->world, 0, &three->views[0]), 0);
+    assert_int_equal(world_view_read(three->world, 0, &three->views[0], "old", &read), REPLICA_E_NOTFOUND);
+}
+
+static void a_purge_erases_a_forgotten_commit_when_its_writer_returns(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    const struct replica_id view = commit_and_be_forgotten(&three);
+
+    purge(&three, "old");
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    world_run_for(three.world, 15000);
+
+    expect_purged(&three, view);
+    end(&three);
+}
+
+/* The writer is restarted between the thaw and the purges. The file that it has written since was in no commit. */
+static void a_purge_erases_a_forgotten_commit_but_no_later_file(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    const struct replica_id view = commit_and_be_forgotten(&three);
+
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    world_node_crash(three.world, WRITER, false);
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    test_put_text(three.world, WRITER, &view, "new", "later");
+    purge(&three, "old");
+    purge(&three, "new");
+
+    expect_purged(&three, view);
+    test_see(&three, 0, "new", "later");
+    end(&three);
+}
+
 static void raise_retention(struct test_three *three)
 {
     const struct gossip_control_request request = {
@@ -416,6 +475,8 @@ int main(void)
         cmocka_unit_test(a_commit_gets_the_space_of_a_dead_writer),
         cmocka_unit_test(a_stored_delta_keeps_its_data),
         cmocka_unit_test(a_forgotten_commit_is_not_published_again),
+        cmocka_unit_test(a_purge_erases_a_forgotten_commit_when_its_writer_returns),
+        cmocka_unit_test(a_purge_erases_a_forgotten_commit_but_no_later_file),
         cmocka_unit_test(a_longer_retention_brings_no_forgotten_commit_back),
         cmocka_unit_test(new_voters_know_what_was_forgotten),
         cmocka_unit_test(a_whole_job_is_lost_with_its_gatherer),

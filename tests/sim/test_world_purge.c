@@ -487,19 +487,65 @@ static int drop_mints(void *context, size_t from, size_t to, enum gossip_module 
     return from == CACHE && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT;
 }
 
-/* The voters wait for the stamped proposal, drop it once its writer is dead, and erase it again after it has been committed. */
+/* CACHE does not hear of the purge, which would overtake its commit. */
+static int drop_news(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)from;
+    (void)type;
+    return to == CACHE && module == GOSSIP_MODULE_REPLICATION;
+}
+
+static int drop_mints_and_news(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    return drop_mints(context, from, to, module, type) || drop_news(context, from, to, module, type);
+}
+
+static void purge_beside_a_stamped_commit(struct test_three *three, size_t size)
+{
+    test_three_default(three, 5, NODES);
+    put(three, CACHE, WORLD_SECRET, size);
+    world_network_set_filter(three->world, drop_mints_and_news, NULL);
+    assert_int_equal(world_view_commit(three->world, CACHE, &three->views[CACHE]), REPLICA_E_INDETERMINATE);
+
+    purge(three);
+    assert_int_equal(gossip_purge_progress(world_peer(three->world, 1), &three->volume),
+                     GOSSIP_PURGE_AWAITING_COMMIT);
+}
+
+static bool has_late_commit(void *context)
+{
+    const struct test_three *three = context;
+    return gossip_purge_progress(world_peer(three->world, 1), &three->volume) != GOSSIP_PURGE_AWAITING_COMMIT;
+}
+
+/* The voters wait for the stamped proposal. OTHER_CACHE has finished its pass when it gets that commit, and needs another. */
 static void a_commit_with_an_earlier_stamp_arrives_late(void **state)
 {
     (void)state;
     for (size_t i = 0; i < SIZES_N; i++) {
         struct test_three three;
-        test_three_default(&three, 5, NODES);
-        put(&three, CACHE, WORLD_SECRET, SIZES[i]);
-        world_network_set_filter(three.world, drop_mints, NULL);
-        assert_int_equal(world_view_commit(three.world, CACHE, &three.views[CACHE]), REPLICA_E_INDETERMINATE);
-        purge(&three);
-        assert_int_equal(gossip_purge_progress(world_peer(three.world, 1), &three.volume),
-                         GOSSIP_PURGE_AWAITING_COMMIT);
+        purge_beside_a_stamped_commit(&three, SIZES[i]);
+        reload(&three, OTHER_CACHE);
+        world_run_for(three.world, 15000);
+        expect_gone(&three, OTHER_CACHE);
+
+        world_network_set_filter(three.world, drop_news, NULL);
+        assert_true(world_run_until(three.world, has_late_commit, &three, ROOMY));
+        reload(&three, OTHER_CACHE);
+        world_network_set_filter(three.world, NULL, NULL);
+        world_run_for(three.world, 15000);
+        end(&three);
+    }
+}
+
+/* The voters drop the proposal once its writer is dead, and do not take it again when the writer returns. */
+static void the_writer_of_an_earlier_stamp_dies(void **state)
+{
+    (void)state;
+    for (size_t i = 0; i < SIZES_N; i++) {
+        struct test_three three;
+        purge_beside_a_stamped_commit(&three, SIZES[i]);
         world_node_crash(three.world, CACHE, true);
         world_run_for(three.world, 60000);
         expect_gone(&three, 1);
@@ -786,6 +832,7 @@ int main(void)
         cmocka_unit_test(a_reload_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_refresh_does_not_save_an_uncommitted_edit),
         cmocka_unit_test(a_commit_with_an_earlier_stamp_arrives_late),
+        cmocka_unit_test(the_writer_of_an_earlier_stamp_dies),
         cmocka_unit_test(data_that_is_not_synced_yet_goes_too),
         cmocka_unit_test(power_is_lost_at_any_write),
         cmocka_unit_test(the_same_data_can_be_written_again),

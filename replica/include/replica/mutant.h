@@ -468,6 +468,8 @@
     X(RESTART_PASSES_PURGE, "a writer remembers across a restart that its commit has purged data")           \
     X(LIST_PASSES_PURGE, "an op list that was built before a purge is refused")                              \
     X(LIST_SURVIVES_PURGE, "a purge ends the commits of op lists that have no stamp yet")                    \
+    X(PURGE_SPARES_FORGOTTEN, "a purge erases the files of a commit whose outcome was forgotten")            \
+    X(PURGE_SPARES_STAMPED, "a purge overtakes a commit that has an earlier stamp and the purged path")      \
     X(PURGE_SPARES_UNDECIDED, "a purge discards changes in a commit that is being decided")                  \
     X(PURGE_OVERTAKES_COMMIT, "a pass waits for the node's own commits with purged data")                    \
     X(PURGE_WITHOUT_PROMISE, "voters let a stamped commit with purged data expire at once")                  \

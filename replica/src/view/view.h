@@ -39,6 +39,12 @@ struct view_commit {
     uint64_t time_ms;
 };
 
+/* The latest commit whose outcome the voters had forgotten (view_doubt.c). */
+struct view_doubt {
+    uint64_t high; /* its highest generation; 0: there was none */
+    uint64_t hlc;  /* of its stamp */
+};
+
 /* Own commits that are held in memory, the newest of those that no snapshot covers yet. There may be any
  * number: each has a record, and an older one is covered as soon as the oldest of these is. */
 #define VIEW_OWN_MAX 256
@@ -148,6 +154,7 @@ struct replica_view {
     struct view_commit last;   /* the newest committed one: bases of what was written while it was frozen */
     struct view_commit own[VIEW_OWN_MAX]; /* oldest first */
     size_t own_n;
+    struct view_doubt doubt;
     struct identity_gap *gap; /* identity_index.c; may be NULL */
     bool sweeping;            /* records at or below floor are left to forget */
     struct map_key swept; /* of `y`: what comes before it has been forgotten; of size 0: from the beginning */
@@ -646,6 +653,10 @@ void view_snapshot_reloaded(struct replica_view *view);
 /* view_lost.c: whether the record names an uncommitted content that this store lacks. */
 bool view_lost_has_no_content(const struct replica_view *view, uint64_t generation,
                               const struct view_record *record, struct replica_contents *contents);
+
+/* view_doubt.c. Errors: CORRUPT, IO, NOMEM. */
+int view_doubt_load(struct replica_view *view);
+void view_doubt_forget(const struct replica_view *view, struct replica_kv_batch *log);
 
 /* view_mount.c. Errors: CORRUPT, IO, NOMEM. */
 int view_mount_load(struct replica_view *view);

@@ -546,6 +546,9 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_purge_race/the_stamped_commit_of_a_returning_writer_expires",
     [REPLICA_MUTANT_LIST_PASSES_PURGE] = "test_world_purge_race/a_list_from_before_the_purge_is_refused",
     [REPLICA_MUTANT_LIST_SURVIVES_PURGE] = "test_world_purge_race/a_list_in_flight_ends_when_its_writer*",
+    [REPLICA_MUTANT_PURGE_SPARES_FORGOTTEN] = "test_world_lease/a_purge_erases_a_forgotten_commit_but*",
+    [REPLICA_MUTANT_PURGE_SPARES_STAMPED] =
+        "test_saved_plans/purge-misses-forgotten-commit-on-new-voter.plan",
     [REPLICA_MUTANT_PURGE_SPARES_UNDECIDED] = "test_world_purge_race/a_rename_in_a_group_commit_that_fails*",
     [REPLICA_MUTANT_PURGE_OVERTAKES_COMMIT] = "test_world_purge_race/the_barrier_waits_for_a_copy*",
     [REPLICA_MUTANT_PURGE_WITHOUT_BARRIER] = "test_world_purge_race/the_barrier_waits_for_a_copy*",

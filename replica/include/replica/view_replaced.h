@@ -11,7 +11,7 @@
 /* A position in a depth-first walk. It starts zeroed, at the view's root. */
 struct replica_view_replaced_walk {
     struct replica_buffer directory; /* that is being listed */
-    struct replica_buffer after;     /* the last name that was visited there */
+    struct replica_buffer after;     /* the last name that was passed there */
 };
 
 /* Continues the walk until *reads reaches reads_max: AGAIN until 0. A content may be visited several times. The view may

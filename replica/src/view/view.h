@@ -540,6 +540,9 @@ int view_index_count(const struct replica_view *view, uint64_t from, uint64_t *r
 /* Puts the view's fences, or takes them away: see the top. */
 void view_index_fence(const struct replica_view *view, bool add, struct replica_kv_batch *log);
 
+/* Checks that the view shows a directory at that path, and makes the path whole. Errors: as replica_view_list. */
+int view_list_open(struct replica_view *view, struct replica_path dir, char ret_text[REPLICA_PATH_MAX + 1],
+                   struct replica_path *ret_full);
 /* One page of a directory that is known to be one (dir: whole): at most max that are shown, about `looks`
  * names. place is moved. */
 int view_list_page(struct replica_view *view, struct replica_path dir, struct map_place *place, size_t max,

@@ -375,32 +375,43 @@ static int count_shown(void *context, struct replica_path key, struct replica_pa
     return counted->visit(counted->context, name, version);
 }
 
+int view_list_open(struct replica_view *view, struct replica_path dir, char ret_text[REPLICA_PATH_MAX + 1],
+                   struct replica_path *ret_full)
+{
+    struct replica_version version;
+    if (replica_view_snapshot_check(view) != 0)
+        return REPLICA_E_EXPIRED;
+
+    replica_version_init(&version);
+    int rv = replica_view_lookup(view, dir, &version);
+    if (rv == 0 && version.entry.kind != REPLICA_KIND_DIRECTORY)
+        rv = REPLICA_E_NOTDIR;
+    replica_version_close(&version);
+
+    if (rv == 0)
+        rv = view_full_path(view, dir, ret_text, ret_full);
+    if (rv == 0)
+        view_lookup_remember(&view->listed, *ret_full);
+    return rv;
+}
+
 int replica_view_list(struct replica_view *view, struct replica_path dir, struct replica_path after,
                       size_t max, size_t *reads, bool *ret_more, list_visit_fn visit, void *context)
 {
     struct counted counted = {.visit = visit, .context = context};
     struct map_place place = {.n = after.size};
     char text[REPLICA_PATH_MAX + 1];
-    struct replica_version version;
     struct replica_path full;
     size_t before = *reads;
-    int rv;
     if (after.size > REPLICA_NAME_MAX)
         return REPLICA_E_INVALID;
-    if (replica_view_snapshot_check(view) != 0)
-        return REPLICA_E_EXPIRED;
     if (after.size > 0)
         memcpy(place.name, after.text, after.size);
-    replica_version_init(&version);
-    rv = replica_view_lookup(view, dir, &version);
-    if (rv == 0 && version.entry.kind != REPLICA_KIND_DIRECTORY)
-        rv = REPLICA_E_NOTDIR;
-    replica_version_close(&version);
-    if (rv == 0)
-        rv = view_full_path(view, dir, text, &full);
+
+    int rv = view_list_open(view, dir, text, &full);
     if (rv != 0)
         return rv;
-    view_lookup_remember(&view->listed, full);
+
     do
         rv = view_list_page(view, full, &place, max - counted.n, VIEW_LOOKS_MAX, reads, ret_more, count_shown,
                             &counted);

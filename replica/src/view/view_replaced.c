@@ -3,6 +3,7 @@
 #include "metadata/map/map.h"
 #include "replica/error.h"
 #include "replica/origin.h"
+#include "view/view.h"
 
 #include <string.h>
 
@@ -29,15 +30,18 @@ static void set_after(struct replica_view_replaced_walk *walk, struct replica_pa
     (void)replica_buffer_append(&walk->after, name.text, name.size);
 }
 
-static int visit_name(void *context, struct replica_path name, const struct replica_version *version)
+static int visit_name(void *context, struct replica_path key, struct replica_path name,
+                      const struct replica_version *version)
 {
     struct page *page = context;
     const struct replica_blob *blob = &version->entry.blob;
     bool is_current;
+    (void)key;
 
-    set_after(page->walk, name);
-    if (version->entry.kind == REPLICA_KIND_DIRECTORY)
+    if (version->entry.kind == REPLICA_KIND_DIRECTORY) {
+        set_after(page->walk, name);
         return FOUND_CHILD;
+    }
 
     /* Inline data is part of the entry, a draft is local, and nobody keeps the data of an origin. */
     if (version->entry.kind != REPLICA_KIND_FILE || blob->kind != REPLICA_BLOB_CONTENT ||
@@ -48,6 +52,26 @@ static int visit_name(void *context, struct replica_path name, const struct repl
     const int rv = map_reference_is_current(page->map, &blob->content, &is_current);
     if (rv == 0 && !is_current)
         page->visit(page->context, &blob->content);
+    return rv;
+}
+
+/* replica_view_list would go on until it has something to show, which takes too long for a step in a directory of
+ * removed files. A page can end at such a name too. */
+static int list_page(struct page *page, struct replica_view *view, size_t *reads, bool *ret_more)
+{
+    struct replica_view_replaced_walk *walk = page->walk;
+    struct map_place place = {.n = walk->after.size};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path full;
+
+    int rv = view_list_open(view, path_of(&walk->directory), text, &full);
+    if (rv != 0)
+        return rv;
+
+    memcpy(place.name, path_of(&walk->after).text, place.n);
+    rv = view_list_page(view, full, &place, PAGE_NAMES, VIEW_LOOKS_MAX, reads, ret_more, visit_name, page);
+    if (rv == 0)
+        set_after(walk, (struct replica_path){place.name, place.n});
     return rv;
 }
 
@@ -75,15 +99,9 @@ int replica_view_replaced_walk(struct replica_view_replaced_walk *walk, struct r
 {
     while (*reads < reads_max) {
         struct page page = {.walk = walk, .map = map, .reads = 1, .visit = visit, .context = context};
-        char text[REPLICA_NAME_MAX + 1];
         bool more = false;
 
-        /* The visitor overwrites the walk's own copy of the name. */
-        const struct replica_path after = {text, walk->after.size};
-        memcpy(text, path_of(&walk->after).text, after.size);
-
-        const int rv = replica_view_list(view, path_of(&walk->directory), after, PAGE_NAMES, reads, &more,
-                                         visit_name, &page);
+        const int rv = list_page(&page, view, reads, &more);
         *reads += page.reads;
         if (rv == REPLICA_E_CORRUPT || rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM)
             return rv;

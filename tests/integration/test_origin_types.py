@@ -95,6 +95,20 @@ class Suite:
         self.assertEqual((counts["changed"], counts["removed"]), (1, 1))
         self.assertEqual(self.cache.cli("cat", "stale", "changed").stdout, b"new")
 
+    def test_a_range_at_the_end_of_a_shortened_object_is_a_change(self) -> None:
+        size = 1 << 20
+        self.fill("short", {"file": bytes(size) + b"!"})
+        self.cluster.create("short")
+        self.origin.put({"short/file": bytes(size)})
+
+        for node in self.voter, self.cache:
+            with node.api() as api:
+                arguments = {"view": api.view("short", read_only=True), "path": "file", "offset": size, "length": 1}
+                if self.origin.keeps_versions:
+                    self.assertEqual(api.call("fs.read", **arguments)["data"], b"!")
+                else:
+                    self.assertRaisesRegex(remora.ApiError, "^CHANGED", api.call, "fs.read", **arguments)
+
     @mounts
     def test_an_unchanged_listing_commits_nothing(self) -> None:
         url = self.fill("same", {"f": b"1"})

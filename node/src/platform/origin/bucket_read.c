@@ -218,6 +218,16 @@ static bool is_version_gone(const struct origin_read *read)
            (cause == S3_OK && read->verdict == ORIGIN_NO_BODY);
 }
 
+/* For a range that begins exactly at the end of an object, Azurite sends an empty, malformed range instead of status 416.
+ * Its ETag still shows that the object has changed. */
+static bool names_other_version(const struct origin_read *read, const struct s3_request *request)
+{
+    const char *etag = request->result.etag;
+
+    return request->error.cause == S3_E_PROTOCOL && etag[0] != '\0' && strncmp(etag, "W/", 2) != 0 &&
+           !gossip_origin_order_accepts(read->object, etag, read->object->size);
+}
+
 /* A refusal without the store's error document comes from a proxy or a gateway on the way. */
 static bool is_refused_on_the_way(const struct s3_request *request)
 {
@@ -241,6 +251,8 @@ static void object_received(struct s3_request *request)
     read->error = request->error;
     if (is_refused_on_the_way(request))
         read->error.cause = S3_E_UNAVAILABLE;
+    if (names_other_version(read, request))
+        read->verdict = ORIGIN_OTHER_VERSION;
 
     if (request->version_id != NULL && (is_version_gone(read) || read->error.cause == S3_E_NO_PERMISSION)) {
         remember_version(read, "");

@@ -248,6 +248,8 @@ static void sending_done(struct http_request *http)
         authorize_request(request);
         return;
     }
+    if (http->failure == HTTP_PROTOCOL)
+        s3_result_read_wrong_range(request);
     if (http->failure != HTTP_OK || request->error.cause != S3_OK)
         s3_diagnose_explain(request,
                             needs_credentials(request) ? s3_client_origin(request->internal.client) : NULL);

@@ -171,6 +171,15 @@ static enum s3_cause read_redirected(struct s3_request *request)
     return S3_OK;
 }
 
+void s3_result_read_wrong_range(struct s3_request *request)
+{
+    s3_page_close(&request->result.page);
+    request->result = (struct s3_result){0};
+
+    if (request->internal.http.response.status == 206)
+        copy_etag(&request->result, s3_result_version(request));
+}
+
 bool s3_result_read(struct s3_request *request)
 {
     const struct http_response *response = &request->internal.http.response;

@@ -82,9 +82,9 @@ void oracle_bucket_point_written(struct world_bucket *bucket, const char *addres
 
 /* entry: the volume in the registry of some node. */
 void oracle_bucket_erase_look(struct place place, const struct gossip_volume *entry);
-/* A point has just been written. Returns whether the prefix has an erasure's mark, which makes the point void for good. */
-bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address, const char *path,
-                               const struct bucket_key *point);
+/* A point has just been written. Returns whether an erasure makes it void for good. */
+bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address,
+                               const struct request *request, const struct bucket_key *point);
 bool oracle_bucket_erase_is_void(const struct world_bucket *bucket, const char *path);
 /* Once all faults are over. */
 void oracle_bucket_erase_end(struct place place);

@@ -2,6 +2,8 @@
  * that it deletes nothing else. */
 #include "oracle/bucket.h"
 
+#include "replica/number.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -62,8 +64,7 @@ void oracle_bucket_erase_look(struct place place, const struct gossip_volume *en
 
 /* Late points */
 
-bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address, const char *path,
-                               const struct bucket_key *point)
+static bool has_mark(const struct world_bucket *bucket, const char *address, uint64_t epoch)
 {
     char prefix[WORLD_BUCKET_PATH_SIZE];
     snprintf(prefix, sizeof prefix, "%s/%s", address, bucket_key_directory(BUCKET_KEY_ERASED));
@@ -73,13 +74,33 @@ bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address,
         struct bucket_key mark;
 
         if (bucket_key_parse(text, strlen(text), &mark) && mark.kind == BUCKET_KEY_ERASED &&
-            mark.epoch >= point->epoch) {
-            const struct replica_hash key = key_of(path);
-            (void)hash_table_put(&bucket->oracle->void_points, &key);
+            mark.epoch >= epoch)
             return true;
-        }
     }
     return false;
+}
+
+/* An erasure ends by deleting its mark and the owner. A request that the network has held until then still arrives. */
+static bool comes_after_erasure(const struct world_bucket *bucket, const char *address,
+                                const struct request *request)
+{
+    char prefix[WORLD_BUCKET_PATH_SIZE];
+    snprintf(prefix, sizeof prefix, "%s/", address);
+
+    return request->due_ms != 0 && bucket->worlds_n > 0 &&
+           oracle_excuse(bucket->worlds[0], WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
+                         !has_owner(bucket, prefix));
+}
+
+bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address,
+                               const struct request *request, const struct bucket_key *point)
+{
+    if (!has_mark(bucket, address, point->epoch) && !comes_after_erasure(bucket, address, request))
+        return false;
+
+    const struct replica_hash key = key_of(request->path);
+    (void)hash_table_put(&bucket->oracle->void_points, &key);
+    return true;
 }
 
 bool oracle_bucket_erase_is_void(const struct world_bucket *bucket, const char *path)
@@ -115,6 +136,24 @@ static bool has_ended(void *context)
     return true;
 }
 
+/* The oracles do not watch a volume whose creation was never answered, but it can take over an erased prefix. */
+static bool has_other_owner(struct place place)
+{
+    const struct world_bucket *bucket = place.world->options.bucket;
+    char prefix[WORLD_BUCKET_PATH_SIZE];
+
+    write_prefix(&place_watched(place)->data, prefix);
+    for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++) {
+        const char *text = bucket->objects[at].public.path + strlen(prefix);
+        struct bucket_key key;
+
+        if (bucket_key_parse(text, strlen(text), &key) && key.kind == BUCKET_KEY_OWNER &&
+            !replica_id_equal(&key.id, &place_watched(place)->id))
+            return true;
+    }
+    return false;
+}
+
 /* Plans attach buckets by name, so two volumes can get the same prefix. An erasure then stops. */
 static bool is_contested(struct place place)
 {
@@ -124,7 +163,7 @@ static bool is_contested(struct place place)
     for (size_t i = 0; i < oracle->volumes_n; i++)
         if (i != place.volume && strcmp(oracle->volumes[i].data.bucket.address, data->bucket.address) == 0)
             return true;
-    return data->is_taken_over;
+    return data->is_taken_over || has_other_owner(place);
 }
 
 /* Points and their parts have file names. */
@@ -153,6 +192,13 @@ static bool has_lost_voter(struct place place)
     return false;
 }
 
+/* A voter that has stopped writing cannot take back a request that the network still holds. */
+static bool came_too_late(struct place place, size_t at)
+{
+    return oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
+                         place.world->options.bucket->objects[at].is_late);
+}
+
 /* Another upload that arrives after the erasure stays, even if it has the name of an erased object. */
 static void check_erased(struct place place, bool keeps_claims)
 {
@@ -168,11 +214,24 @@ static void check_erased(struct place place, bool keeps_claims)
 
         const struct replica_hash key = key_of(object->path);
         const uint64_t *modified_ms = hash_table_get(&bucket->oracle->doomed, &key);
-        if ((modified_ms != NULL && *modified_ms == object->modified_ms) ||
-            is_metadata(object->path + strlen(prefix)))
+        const bool is_doomed = modified_ms != NULL && *modified_ms == object->modified_ms;
+        if (is_doomed || (is_metadata(object->path + strlen(prefix)) && !came_too_late(place, at)))
             world_fail(place.world, "an erasure has ended, and left %s", object->path);
     }
     oracle_mark(place.world, WORLD_MARK_BUCKET_ERASED);
+}
+
+/* A leader with a fast clock dates a deletion in the future, and the time for undeleting begins only then. */
+static uint64_t ms_until_deletion(struct place place)
+{
+    uint64_t ms = 0;
+
+    for (size_t node = 0; node < place.world->options.nodes; node++) {
+        const struct gossip_volume *entry = find_entry(place, node);
+        if (entry != NULL && entry->deleted)
+            ms = replica_max(ms, replica_excess(entry->deleted_ms, world_time(place.world, node).wall_ms));
+    }
+    return ms;
 }
 
 void oracle_bucket_erase_end(struct place place)
@@ -181,7 +240,8 @@ void oracle_bucket_erase_end(struct place place)
     if (!data->was_scheduled)
         return;
 
-    const bool is_pending = !world_run_until(place.world, has_ended, &place, PATIENCE_MS);
+    const uint64_t patience_ms = ms_until_deletion(place) + PATIENCE_MS;
+    const bool is_pending = !world_run_until(place.world, has_ended, &place, patience_ms);
 
     /* The voters cannot tell a prefix that they never won from one on another server, so they keep reporting it. */
     if (is_pending && oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_NEVER_OWNED, data->lacks_owner))

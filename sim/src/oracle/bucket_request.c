@@ -134,7 +134,7 @@ void oracle_bucket_request_written(struct world_bucket *bucket, const struct req
     if (name.is_record && name.record.kind == BUCKET_KEY_CLAIM)
         each_volume(bucket, name.address, note_claim, &name.record);
     if (name.is_record && name.record.kind == BUCKET_KEY_POINT &&
-        !oracle_bucket_erase_voids(bucket, name.address, request->path, &name.record))
+        !oracle_bucket_erase_voids(bucket, name.address, request, &name.record))
         oracle_bucket_point_written(bucket, name.address, request->path);
 }
 

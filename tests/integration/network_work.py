@@ -7,7 +7,6 @@ import dataclasses
 import fcntl
 import functools
 import itertools
-import json
 import os
 import pathlib
 import random
@@ -49,11 +48,11 @@ class Worker:
         self.names = (f"{node.name}-{number}-{size}" for number, size in enumerate(itertools.cycle(SIZES)))
         self.commit_volumes = itertools.cycle(VOLUMES)
         self.reads = itertools.count()
-        self.renames = itertools.count()
+        self.renames = 0
+        self.is_renaming = False
         self.unread: list[tuple[str, str]] = []  # what the other caches have committed
 
         node.cli("volume", "create", f"{node.name}-0")
-        self.volume: str | None = f"{node.name}-0"
 
         mountpoint = os.path.join(cluster.network.directory, f"{node.name}.mount")
         node.cli("mount", "--shared", "plain", mountpoint)
@@ -82,15 +81,19 @@ class Worker:
             self.cluster.wrong.append(f"{self.node.name} has read wrong data from {name}")
 
     def rename(self) -> None:
-        """This goes through the control log. After a failure, the volume may have either name."""
-        name = f"{self.node.name}-{next(self.renames) + 1}"
-        if self.volume is None:
-            listed = json.loads(self.node.cli("volume", "list", "--json").stdout)["volumes"]
-            (self.volume,) = [row["name"] for row in listed if row["name"].startswith(f"{self.node.name}-")]
+        """This goes through the control log. A rename that has failed can take effect at any later time, so it is
+        repeated until it succeeds, or the old name is gone. The next one then needs the new name."""
+        old, new = (f"{self.node.name}-{number}" for number in (self.renames, self.renames + 1))
+        is_repeated, self.is_renaming = self.is_renaming, True
 
-        old, self.volume = self.volume, None
-        self.node.cli("volume", "rename", "-y", old, name)
-        self.volume = name
+        try:
+            self.node.cli("volume", "rename", "-y", old, new)
+        except AssertionError as problem:
+            if not is_repeated or f'there is no volume "{old}"' not in str(problem):
+                raise
+
+        self.renames += 1
+        self.is_renaming = False
 
     def increment(self, while_locked: Callable[[], None] = lambda: None) -> None:
         with open(self.top / "lock", "r+b") as lock:

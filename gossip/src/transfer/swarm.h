@@ -349,6 +349,7 @@ struct swarm_large {
     uint64_t reads_until_ms; /* then he is gone, unless he waits or has asked again; 0: nobody reads */
     uint64_t slow_until_ms;  /* all that he gets beforehand was here lately: he reads slower than it comes */
     bool lacks_space;        /* The last run that was picked was not admitted (swarm_space.c). */
+    bool awaits_eviction;    /* The last run that was leased had to wait for an eviction. */
     int refusal;             /* why there was no space for the whole content; 0: there was */
     bool has_lost;           /* Chunks were evicted during this fetch. */
     uint32_t lost_n;         /* those of them that others were not told of */
@@ -707,7 +708,7 @@ int swarm_space_begin(struct gossip_swarm *swarm, const struct swarm_fetch *fetc
 void swarm_space_release(struct gossip_swarm *swarm, struct swarm_fetch *fetch);
 /* Whether a run of chunks of a large content may be requested now. The run may be shortened. */
 bool swarm_space_admits(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
-/* The same for a run that this node has leased. Its first chunk does not wait for an eviction that only the rest needs. */
+/* Whether a run that this node has leased may be downloaded now. The run may be shortened. */
 bool swarm_space_admits_leased(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct swarm_run *run);
 /* Reports refusals to those who want the content. True: the fetch pauses until its next search. */
 bool swarm_space_report(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update);

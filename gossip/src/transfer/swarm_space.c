@@ -192,14 +192,17 @@ bool swarm_space_admits_leased(struct gossip_swarm *swarm, struct swarm_fetch *f
     if (!swarm_buffer_admits(swarm, fetch, run))
         return note_admission(swarm, fetch, REPLICA_E_AGAIN);
 
-    /* A refused eviction is reported only in the step that follows it, and a lease arrives in a later one. If the
-     * run waited for its eviction, the import would ask for the lease and for the eviction in turns, without end. */
+    /* A refused eviction is reported only in the step that follows it, and a lease arrives in a later one. So if a
+     * leased run has to wait for the second time in a row, its first chunk goes alone, even if the content is wanted
+     * whole. The import would otherwise ask for the lease and for the eviction in turns, without end. */
     int rv = admit(swarm, fetch, run);
-    if (rv == REPLICA_E_AGAIN &&
+    if (rv == REPLICA_E_AGAIN && fetch->large->awaits_eviction &&
         reserve(swarm, fetch, bytes_in_flight(swarm, fetch) + REPLICA_CHUNK_SIZE, false, false) == 0) {
         run->following = 0;
         rv = 0;
     }
+
+    fetch->large->awaits_eviction = rv == REPLICA_E_AGAIN;
     return note_admission(swarm, fetch, rv);
 }
 

@@ -224,7 +224,10 @@ static bool names_other_version(const struct origin_read *read, const struct s3_
 {
     const char *etag = request->result.etag;
 
-    return request->error.cause == S3_E_PROTOCOL && etag[0] != '\0' && strncmp(etag, "W/", 2) != 0 &&
+    /* judge_object has seen a response that got as far as its body. */
+    if (request->error.cause != S3_E_PROTOCOL || read->verdict != ORIGIN_NO_BODY)
+        return false;
+    return etag[0] != '\0' && strncmp(etag, "W/", 2) != 0 &&
            !gossip_origin_order_accepts(read->object, etag, read->object->size);
 }
 

@@ -249,7 +249,7 @@ static void sending_done(struct http_request *http)
         return;
     }
     if (http->failure == HTTP_PROTOCOL)
-        s3_result_read_wrong_range(request);
+        s3_result_read_rejected(request);
     if (http->failure != HTTP_OK || request->error.cause != S3_OK)
         s3_diagnose_explain(request,
                             needs_credentials(request) ? s3_client_origin(request->internal.client) : NULL);

@@ -171,7 +171,7 @@ static enum s3_cause read_redirected(struct s3_request *request)
     return S3_OK;
 }
 
-void s3_result_read_wrong_range(struct s3_request *request)
+void s3_result_read_rejected(struct s3_request *request)
 {
     s3_page_close(&request->result.page);
     request->result = (struct s3_result){0};

@@ -8,8 +8,8 @@
 /* Reads request->internal.http.response into request->result, the cause in request->error, and
  * request->internal.answer. Returns whether the failure is transient. */
 bool s3_result_read(struct s3_request *request);
-/* The HTTP client has rejected the response. If that has a range, its version becomes the only field of the result. */
-void s3_result_read_wrong_range(struct s3_request *request);
+/* The HTTP client has rejected the response. If its status is 206, its version becomes the only field of the result. */
+void s3_result_read_rejected(struct s3_request *request);
 /* The version that the headers of that response name (borrowed), or NULL. */
 const char *s3_result_version(const struct s3_request *request);
 

@@ -12,6 +12,7 @@
 struct replica_view_replaced_walk {
     struct replica_buffer directory; /* that is being listed */
     struct replica_buffer after;     /* the last name that was passed there */
+    bool is_alias_passed;            /* That name's alias, which follows it, was passed too. */
 };
 
 /* Continues the walk until *reads reaches reads_max: AGAIN until 0. A content may be visited several times. The view may

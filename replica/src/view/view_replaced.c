@@ -28,6 +28,7 @@ static void set_after(struct replica_view_replaced_walk *walk, struct replica_pa
 {
     replica_buffer_clear(&walk->after);
     (void)replica_buffer_append(&walk->after, name.text, name.size);
+    walk->is_alias_passed = false;
 }
 
 static int visit_name(void *context, struct replica_path key, struct replica_path name,
@@ -60,7 +61,7 @@ static int visit_name(void *context, struct replica_path key, struct replica_pat
 static int list_page(struct page *page, struct replica_view *view, size_t *reads, bool *ret_more)
 {
     struct replica_view_replaced_walk *walk = page->walk;
-    struct map_place place = {.n = walk->after.size};
+    struct map_place place = {.n = walk->after.size, .passed = walk->is_alias_passed};
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
 
@@ -70,9 +71,12 @@ static int list_page(struct page *page, struct replica_view *view, size_t *reads
 
     memcpy(place.name, path_of(&walk->after).text, place.n);
     rv = view_list_page(view, full, &place, PAGE_NAMES, VIEW_LOOKS_MAX, reads, ret_more, visit_name, page);
-    if (rv == 0)
-        set_after(walk, (struct replica_path){place.name, place.n});
-    return rv;
+    if (rv != 0)
+        return rv;
+
+    set_after(walk, (struct replica_path){place.name, place.n});
+    walk->is_alias_passed = place.passed;
+    return 0;
 }
 
 static void descend(struct replica_view_replaced_walk *walk)
@@ -124,4 +128,5 @@ void replica_view_replaced_close(struct replica_view_replaced_walk *walk)
 {
     replica_buffer_close(&walk->directory);
     replica_buffer_close(&walk->after);
+    walk->is_alias_passed = false;
 }

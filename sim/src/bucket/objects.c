@@ -153,6 +153,7 @@ void objects_put(struct world_bucket *bucket, const char *path, struct body *bod
         object = insert(bucket, path);
     objects_body_release(&object->body);
     object->body = shared;
+    object->is_late = false;
     object->public.size = shared->size;
     object->public.modified_ms = clock_wall(&(struct clock){0}, bucket->now_ms);
 }

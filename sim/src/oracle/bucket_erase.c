@@ -86,10 +86,20 @@ static bool comes_after_erasure(const struct world_bucket *bucket, const char *a
 {
     char prefix[WORLD_BUCKET_PATH_SIZE];
     snprintf(prefix, sizeof prefix, "%s/", address);
+    if (request->due_ms == 0 || has_owner(bucket, prefix))
+        return false;
 
-    return request->due_ms != 0 && bucket->worlds_n > 0 &&
-           oracle_excuse(bucket->worlds[0], WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
-                         !has_owner(bucket, prefix));
+    for (size_t i = 0; i < bucket->worlds_n; i++) {
+        const struct world *world = bucket->worlds[i];
+
+        for (size_t at = 0; at < world->oracle->volumes_n; at++) {
+            const struct data_watched *data = &world->oracle->volumes[at].data;
+            const bool is_erased = data->is_erasing && strcmp(data->bucket.address, address) == 0;
+            if (oracle_excuse(world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN, is_erased))
+                return true;
+        }
+    }
+    return false;
 }
 
 bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address,

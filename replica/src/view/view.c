@@ -203,7 +203,7 @@ static int load(struct replica_views *views)
         if (rv == 0)
             rv = view_removals_load(views->items[i]);
         if (rv == 0)
-            rv = view_doubt_load(views->items[i]);
+            rv = view_forgotten_load(views->items[i]);
         if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE)
             views->items[i]->bases.unknown_generation = views->items[i]->generation;
         if (views->items[i]->parts_low == PARTS_UNKNOWN) /* what is dirty may build on any own commit */
@@ -350,7 +350,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     view_group_forget(view, log);
     view_abandoned_clear(view, log);
     view_removals_forget(view, log);
-    view_doubt_forget(view, log);
+    view_forgotten_clear(view, log);
     replica_view_leftover_clear(view, log);
     view_index_fence(view, false, log);
     replica_array_remove(views->items, &views->n, sizeof(struct replica_view *), at);

@@ -39,8 +39,8 @@ struct view_commit {
     uint64_t time_ms;
 };
 
-/* The latest commit whose outcome the voters had forgotten (view_doubt.c). */
-struct view_doubt {
+/* The latest commit whose outcome the voters had forgotten (view_forgotten.c). */
+struct view_forgotten {
     uint64_t high; /* its highest generation; 0: there was none */
     uint64_t hlc;  /* of its stamp */
 };
@@ -154,7 +154,7 @@ struct replica_view {
     struct view_commit last;   /* the newest committed one: bases of what was written while it was frozen */
     struct view_commit own[VIEW_OWN_MAX]; /* oldest first */
     size_t own_n;
-    struct view_doubt doubt;
+    struct view_forgotten forgotten;
     struct identity_gap *gap; /* identity_index.c; may be NULL */
     bool sweeping;            /* records at or below floor are left to forget */
     struct map_key swept; /* of `y`: what comes before it has been forgotten; of size 0: from the beginning */
@@ -540,7 +540,7 @@ int view_index_count(const struct replica_view *view, uint64_t from, uint64_t *r
 /* Puts the view's fences, or takes them away: see the top. */
 void view_index_fence(const struct replica_view *view, bool add, struct replica_kv_batch *log);
 
-/* Checks that the view shows a directory at that path, and makes the path whole. Errors: as replica_view_list. */
+/* Checks that the view shows a directory at that path, and returns its full path. Errors: as replica_view_list. */
 int view_list_open(struct replica_view *view, struct replica_path dir, char ret_text[REPLICA_PATH_MAX + 1],
                    struct replica_path *ret_full);
 /* One page of a directory that is known to be one (dir: whole): at most max that are shown, about `looks`
@@ -657,9 +657,10 @@ void view_snapshot_reloaded(struct replica_view *view);
 bool view_lost_has_no_content(const struct replica_view *view, uint64_t generation,
                               const struct view_record *record, struct replica_contents *contents);
 
-/* view_doubt.c. Errors: CORRUPT, IO, NOMEM. */
-int view_doubt_load(struct replica_view *view);
-void view_doubt_forget(const struct replica_view *view, struct replica_kv_batch *log);
+/* view_forgotten.c. Errors: CORRUPT, IO, NOMEM. */
+int view_forgotten_load(struct replica_view *view);
+void view_forgotten_save(const struct replica_view *view, struct replica_kv_batch *log);
+void view_forgotten_clear(const struct replica_view *view, struct replica_kv_batch *log);
 
 /* view_mount.c. Errors: CORRUPT, IO, NOMEM. */
 int view_mount_load(struct replica_view *view);

@@ -153,6 +153,7 @@ static void move_marks(const struct pass *pass)
     struct replica_view *view = pass->view;
 
     move_mark(pass, &view->refusal.first_high);
+    move_mark(pass, &view->forgotten.high);
     move_mark(pass, &view->leftover.generation);
     move_mark(pass, &view->leftover.inherited);
     move_mark(pass, &view->bases.edited_generation);
@@ -163,6 +164,7 @@ static void move_marks(const struct pass *pass)
     view->generation += pass->distance;
     view_part_begin_generation(view);
     view_lookup_forget_all(view);
+    view_forgotten_save(view, pass->log);
     replica_view_leftover_save(view, pass->log);
     view_save(view, pass->log);
 }

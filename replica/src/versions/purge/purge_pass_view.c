@@ -2,7 +2,7 @@
  *
  * A committed record is a version like any other. An uncommitted record is a user's write, and is discarded only if it has
  * the data of a purged file, or changes or moves one, and was made before this store knew of the purge.
- * The records of a commit that has or had a stamp count as versions, until it is known that it did not happen. */
+ * The records of a stamped commit count as versions too, and so do those of a commit that the voters have forgotten. */
 #include "versions/purge/purge.h"
 
 #include "replica/mutant.h"
@@ -90,15 +90,18 @@ static int replaces_purged_file(const struct overlay_scan *scan, const struct pu
     return rv;
 }
 
-/* Whether the voters may have published the record, as a version that is purged now. They cannot tell if they have
- * forgotten its commit. They would then fetch its data again for a stamped commit, and publish it again after a thaw. */
+/* Whether the record may have been published, as a version that is purged now. Voters that have forgotten its commit would
+ * fetch its data again while the commit is stamped, and publish it again after the thaw.
+ *
+ * The final stamp can be later than the one that is known here, for a conditional commit or a repeated one. The volume
+ * then keeps the file, and the view shows it again after its next reload. */
 static bool may_be_purged_version(const struct overlay_scan *scan, const struct purge_item *item)
 {
     const struct replica_view *view = scan->view;
     uint64_t hlc;
 
-    if (item->number <= view->doubt.high && !REPLICA_MUTANT(PURGE_SPARES_FORGOTTEN))
-        hlc = view->doubt.hlc;
+    if (item->number <= view->forgotten.high && !REPLICA_MUTANT(PURGE_SPARES_FORGOTTEN))
+        hlc = view->forgotten.hlc;
     else if (view->info.commit == REPLICA_COMMIT_STAMPED && view_record_is_frozen(view, item->number) &&
              !REPLICA_MUTANT(PURGE_SPARES_STAMPED))
         hlc = view->info.stamp.hlc;
@@ -125,15 +128,15 @@ static int discard_record(void *context, const struct purge_item *item)
         return rv;
     const bool is_edit =
         replaces && scan->record.entry.kind == REPLICA_KIND_FILE; /* It still has most of its base. */
-    const bool is_version = may_be_purged_version(scan, item);
-    if (!is_edit && !is_version && !copies_purged_file(scan) && !moves_purged_file(scan))
+    const bool may_be_version = may_be_purged_version(scan, item);
+    if (!is_edit && !may_be_version && !copies_purged_file(scan) && !moves_purged_file(scan))
         return 0;
     erase_record(scan, item);
     /* Such a commit keeps its proposal. If it fails, the thaw finds the change discarded. */
     if (is_being_decided && !scan->view->info.has_purged_commit)
         replica_view_commit_note_purge(scan->view, scan->log);
     scan->has_changed_commit = scan->has_changed_commit || (is_frozen && !is_being_decided);
-    return is_version ? purge_pass_note_entry(scan->pass, &scan->record.entry, scan->log) : 0;
+    return may_be_version ? purge_pass_note_entry(scan->pass, &scan->record.entry, scan->log) : 0;
 }
 
 int replica_purge_pass_discard(struct replica_purge_pass *pass, struct replica_view *view,

@@ -269,7 +269,7 @@ static enum replica_commit_cause find_cause(const struct commit *commit)
     return cause;
 }
 
-/* There was nothing to freeze, and the callers know. Those who came during an earlier part still need their commit. */
+/* The commit has not begun, and its callers have been answered. Later callers still need a commit of their own. */
 static void end_unbegun(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
 {
     assert(commit->callers_n == 0);

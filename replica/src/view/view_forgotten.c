@@ -1,0 +1,68 @@
+/* A commit whose outcome the voters have forgotten is thawed, although it may have been published. The view remembers
+ * which generations that commit had, and its stamp, because a purge has to treat their files as versions. */
+#include "view/view.h"
+
+#include "replica/error.h"
+#include "replica/number.h"
+
+#include <assert.h>
+#include <string.h>
+
+struct forgotten_key {
+    uint8_t kind, view[REPLICA_ID_SIZE], suffix;
+};
+
+static struct forgotten_key forgotten_key_of(const struct replica_view *view)
+{
+    struct forgotten_key key = {.kind = 'j', .suffix = 'd'};
+
+    memcpy(key.view, view->info.options.id.bytes, sizeof key.view);
+    return key;
+}
+
+static void code_forgotten(struct replica_codec *c, struct view_forgotten *forgotten)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &forgotten->high, UINT64_MAX);
+    replica_codec_uint(c, &forgotten->hlc, UINT64_MAX);
+    replica_codec_end(c);
+}
+
+void view_forgotten_save(const struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct forgotten_key key = forgotten_key_of(view);
+
+    if (view->forgotten.high != 0)
+        REPLICA_RECORD_PUT(log, &key, sizeof key, code_forgotten, &view->forgotten);
+}
+
+void replica_view_commit_note_forgotten(struct replica_view *view, uint64_t hlc, struct replica_kv_batch *log)
+{
+    assert(view->info.commit == REPLICA_COMMIT_STAMPED);
+
+    /* This commit may have only a part of what an earlier forgotten one had. */
+    view->forgotten.high = replica_max(view->forgotten.high, view->frozen.high);
+    view->forgotten.hlc = hlc;
+    view_forgotten_save(view, log);
+}
+
+int view_forgotten_load(struct replica_view *view)
+{
+    const struct forgotten_key key = forgotten_key_of(view);
+    struct replica_buffer value = {0};
+
+    int rv = replica_kv_get(view->views->log, &key, sizeof key, &value);
+    if (rv == 0)
+        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_forgotten, &view->forgotten);
+
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+void view_forgotten_clear(const struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct forgotten_key key = forgotten_key_of(view);
+
+    if (view->forgotten.high != 0)
+        replica_kv_batch_delete(log, &key, sizeof key);
+}

@@ -383,21 +383,49 @@ static void a_voter_repairs_an_expired_open_file(void **state)
 }
 
 /* Only a voter that never returns has the data. */
+/* The spare node becomes a voter when no live voter has the data of the open file intact. */
+static struct replica_content_id lose_leased_data(struct test_three *three)
+{
+    const struct replica_content_id open = prepare_change(three);
+    const uint64_t epoch = test_configuration(three, WRITER)->epoch;
+    world_node_crash(three->world, 2, true);
+    for (size_t i = 0; i < 2; i++) {
+        (void)world_disk_damage(three->world, i, WORLD_DAMAGE_FLIP,
+                                0); /* The oracles then expect a loss there. */
+        world_disk_damage_content(three->world, i, &open);
+    }
+    test_change_ask(three, WRITER, (const size_t[]){0, 1, SPARE}, VOTERS);
+    test_change_await(three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    return open;
+}
+
 static void a_new_voter_gives_up_leased_data_that_no_live_voter_has(void **state)
 {
     struct test_three three;
     (void)state;
-    const struct replica_content_id open = prepare_change(&three);
-    const uint64_t epoch = test_configuration(&three, WRITER)->epoch;
-    world_node_crash(three.world, 2, true);
-    for (size_t i = 0; i < 2; i++) {
-        (void)world_disk_damage(three.world, i, WORLD_DAMAGE_FLIP,
-                                0); /* The oracles then expect a loss there. */
-        world_disk_damage_content(three.world, i, &open);
-    }
-    test_change_ask(&three, WRITER, (const size_t[]){0, 1, SPARE}, VOTERS);
-    test_change_await(&three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    const struct replica_content_id open = lose_leased_data(&three);
     assert_false(has(&three, SPARE, &open));
+    test_three_end(&three);
+}
+
+/* Each renewal makes the voter fetch the data again, and the answer must not change meanwhile. */
+static void a_holder_learns_that_its_voters_cannot_get_the_data(void **state)
+{
+    struct test_three three;
+    (void)state;
+    const struct replica_content_id open = lose_leased_data(&three);
+    const uint64_t epoch = test_configuration(&three, WRITER)->epoch;
+
+    test_change_ask(&three, WRITER, (const size_t[]){SPARE}, 1);
+    test_change_await(&three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    world_node_boot(three.world, SERVER);
+    world_run_for(three.world, LEASE_RENEW_MS + LEASED_MS);
+
+    for (unsigned second = 0; second < 3 * LEASE_RENEW_MS / 1000; second++) {
+        assert_int_equal(gossip_open_files_state(world_peer(three.world, SERVER), &three.volume, &open),
+                         GOSSIP_OPEN_REFUSED);
+        world_run_for(three.world, 1000);
+    }
     test_three_end(&three);
 }
 
@@ -715,6 +743,7 @@ int main(void)
         cmocka_unit_test(a_new_voter_that_was_cut_off_still_fetches_leased_data),
         cmocka_unit_test(a_voter_repairs_an_expired_open_file),
         cmocka_unit_test(a_new_voter_gives_up_leased_data_that_no_live_voter_has),
+        cmocka_unit_test(a_holder_learns_that_its_voters_cannot_get_the_data),
         cmocka_unit_test(a_voter_that_skips_its_scan_for_damage_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -280,14 +280,17 @@ static int grant_file(struct gossip_retention *retention, const struct gossip_pr
 
 /* A holder takes a grant as permission to evict its copy. That copy may be the only one if the content is known
  * here only from a proposal, which can still be thawed. Such a content stays in the lease, but the holder is
- * told of the grant only once a version, this store or the bucket has it. Errors: CORRUPT, IO, NOMEM. */
+ * told of the grant only once a version, this store or the bucket has it. An expired version does not count if
+ * this voter has failed to get its data, for example because the other voters took the file for a purged one.
+ * Errors: CORRUPT, IO, NOMEM. */
 static int may_confirm(const struct gossip_retention *retention, const struct leased_file *file,
                        struct gossip_update *update, bool *ret_may)
 {
     const bool had_version = file->path != NULL || file->is_ambiguous;
-    const bool is_kept = file->state == LEASED_SETTLED && !file->is_lacking;
+    const bool is_lacking = file->is_lacking && !REPLICA_MUTANT(LEASE_OF_LOST_DATA);
+    const bool is_kept = (had_version || file->state == LEASED_SETTLED) && !is_lacking;
 
-    *ret_may = had_version || is_kept || replica_contents_origin_is(&file->content) ||
+    *ret_may = is_kept || replica_contents_origin_is(&file->content) ||
                replica_contents_state(retention->contents, &file->content) >= REPLICA_CONTENTS_FILLED;
     if (*ret_may)
         return 0;

@@ -162,7 +162,7 @@ struct leased_file {
     uint32_t leases_n, firm_n; /* all that list it, and those that do not yield */
     enum leased_state state;
     bool is_expired; /* No version referenced it when it was last examined. */
-    bool is_lacking; /* Its last fetch has failed. */
+    bool is_lacking; /* Its last fetch has failed. That stays true while the next one runs. */
     bool is_purged;  /* It is about to leave its leases. */
     bool is_yielded; /* Likewise, for lack of space. */
     bool is_ambiguous;

@@ -228,9 +228,9 @@ static int examine_leased(struct gossip_retention *retention, struct leased_file
     int rv = replica_map_refers(retention->map, &file->volume, &file->content, &refers);
     update->reads += 4;
     file->is_expired = !refers;
-    file->is_lacking = false;
     if (rv == 0)
         rv = must_fetch(retention, file, &is_missing);
+    file->is_lacking = file->is_lacking && is_missing;
     move_file(&retention->leased, file, is_missing ? LEASED_MISSING : LEASED_SETTLED);
     return rv;
 }
@@ -260,12 +260,14 @@ static void watch_fetch(struct gossip_retention *retention, struct leased_file *
     if (present != file->present)
         file->progress_ms = now_ms;
     file->present = present;
-    file->is_lacking = state < REPLICA_CONTENTS_FILLED && now_ms >= file->progress_ms + STALLED_MS &&
-                       !may_be_on_a_voter(retention, file);
+    if (state < REPLICA_CONTENTS_FILLED &&
+        (now_ms < file->progress_ms + STALLED_MS || may_be_on_a_voter(retention, file)))
+        return;
+
+    file->is_lacking = state < REPLICA_CONTENTS_FILLED;
     if (file->is_lacking)
         gossip_update_note(update, GOSSIP_NOTE_UNWANT, &file->volume, NULL, &file->content);
-    if (file->is_lacking || state >= REPLICA_CONTENTS_FILLED)
-        move_file(&retention->leased, file, LEASED_SETTLED);
+    move_file(&retention->leased, file, LEASED_SETTLED);
 }
 
 static struct leased_file *first_in(const struct retention_leased *leased, enum leased_state state)

@@ -333,6 +333,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LEASE_WITHOUT_DATA] = "test_world_open/a_lease_survives_the_replacement_of_all_voters",
     [REPLICA_MUTANT_LEASED_DATA_GIVEN_UP_ALONE] =
         "test_world_open/a_new_voter_that_was_cut_off_still_fetches_leased_data",
+    [REPLICA_MUTANT_LEASE_OF_LOST_DATA] =
+        "test_world_open/a_holder_learns_that_its_voters_cannot_get_the_data",
     [REPLICA_MUTANT_MOUNT_LEASES_OUTLAST_RELOAD] =
         "test_world_mounted/a_mount_keeps_what_it_shows_and_nothing_else_until_it_reloads",
     [REPLICA_MUTANT_MOUNT_LEASES_NEVER_YIELD] =

@@ -382,8 +382,7 @@ static void a_voter_repairs_an_expired_open_file(void **state)
     finish(&three);
 }
 
-/* Only a voter that never returns has the data. */
-/* The spare node becomes a voter when no live voter has the data of the open file intact. */
+/* The spare node becomes a voter while only a voter that never returns has the data. */
 static struct replica_content_id lose_leased_data(struct test_three *three)
 {
     const struct replica_content_id open = prepare_change(three);
@@ -426,6 +425,38 @@ static void a_holder_learns_that_its_voters_cannot_get_the_data(void **state)
                          GOSSIP_OPEN_REFUSED);
         world_run_for(three.world, 1000);
     }
+    test_three_end(&three);
+}
+
+/* Each change of the lease makes the new voter fetch again, and there are more files than it fetches at a time. */
+static void lost_files_in_a_changing_lease_do_not_delay_a_new_voter(void **state)
+{
+    struct replica_content_id lost[40];
+    struct test_three three;
+    (void)state;
+    const struct replica_content_id intact = prepare_change(&three);
+    const uint64_t epoch = test_configuration(&three, WRITER)->epoch;
+
+    world_node_boot(three.world, SERVER);
+    for (unsigned i = 0; i < 40; i++)
+        lost[i] = open_replaced(&three, "model", 100 + i);
+    world_run_for(three.world, COLLECTED_MS);
+    world_node_crash(three.world, 2, true);
+    for (size_t voter = 0; voter < 2; voter++) {
+        (void)world_disk_damage(three.world, voter, WORLD_DAMAGE_FLIP, 0);
+        for (size_t i = 0; i < 40; i++)
+            world_disk_damage_content(three.world, voter, &lost[i]);
+    }
+
+    test_change_ask(&three, WRITER, (const size_t[]){0, 1, SPARE}, VOTERS);
+    for (unsigned round = 0; round < 20; round++) {
+        world_open_close(three.world, SERVER, &intact);
+        world_run_for(three.world, LEASED_MS);
+        world_open_file(three.world, SERVER, &three.volume, &intact);
+        world_run_for(three.world, LEASED_MS);
+    }
+    assert_int_equal(test_configuration(&three, WRITER)->epoch, epoch + 1);
+    assert_int_equal(test_configuration(&three, WRITER)->phase, GOSSIP_PHASE_FINAL);
     test_three_end(&three);
 }
 
@@ -744,6 +775,7 @@ int main(void)
         cmocka_unit_test(a_voter_repairs_an_expired_open_file),
         cmocka_unit_test(a_new_voter_gives_up_leased_data_that_no_live_voter_has),
         cmocka_unit_test(a_holder_learns_that_its_voters_cannot_get_the_data),
+        cmocka_unit_test(lost_files_in_a_changing_lease_do_not_delay_a_new_voter),
         cmocka_unit_test(a_voter_that_skips_its_scan_for_damage_says_so),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -253,7 +253,8 @@ void retention_leased_files_note_path(struct gossip_retention *retention, struct
 /* Examines new files, and fetches the data that this voter lacks. Errors: CORRUPT, IO, NOMEM. */
 int retention_leased_files_tend(struct gossip_retention *retention, uint64_t now_ms,
                                 struct gossip_update *update);
-/* The bytes of a volume's leased files that may still have to be fetched. */
+/* The bytes of a volume's leased files that may still have to be fetched. A file whose fetch has failed does not count
+ * again, because each renewal repeats that fetch. */
 uint64_t retention_leased_files_lacking(const struct gossip_retention *retention,
                                         const struct replica_id *volume);
 /* Sets file->is_purged. Errors: CORRUPT, IO, NOMEM. */

@@ -315,7 +315,7 @@ uint64_t retention_leased_files_lacking(const struct gossip_retention *retention
     uint64_t bytes = 0;
     for (enum leased_state state = LEASED_UNEXAMINED; state < LEASED_STATES; state++)
         REPLICA_LIST_EACH (struct leased_file, file, &retention->leased.queues[state], link)
-            if (replica_id_equal(&file->volume, volume))
+            if (replica_id_equal(&file->volume, volume) && !file->is_lacking)
                 bytes += 1 + file->content.length - (state == LEASED_FETCHING ? file->present : 0);
     return bytes;
 }

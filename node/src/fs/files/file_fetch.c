@@ -134,8 +134,7 @@ static const char *explain_absence(const struct node_file_fetch *fetch)
                "have deleted its data; open the file again";
     case GOSSIP_OPEN_REFUSED:
         return "the storage nodes no longer have this version: it was purged, is damaged everywhere, or "
-               "expired "
-               "while this node held no lease on it; reload, and open the file again";
+               "expired while this node held no lease on it; reload, and open the file again";
     default:
         return "no peer has the file's data: this version was purged, has expired, or is damaged everywhere";
     }

@@ -599,6 +599,23 @@ class Mounting(unittest.TestCase):
             self.assertTrue(os.statvfs(path).f_flag & os.ST_RDONLY)
             self.assertEqual(node.stop(), 0)
 
+    def test_a_setting_wins_if_the_dead_mount_is_cleared_while_its_path_is_resolved(self):
+        cluster = Cluster(1)
+        path = os.path.join(cluster.directory, "models")
+        cluster[1].arguments += ["--mount", f"v:{path}"]
+        with cluster:
+            node = cluster[1]
+            node.cli("volume", "create", "v")
+            node.cli("wait", "--mount", path)
+            node.kill()
+            node.arguments[-1] += ":ro"
+            # One worker unmounts between another one's open of the path and its readlink of the descriptor.
+            node.start(prefix=["strace", "-f", "-qq", "--seccomp-bpf", "-o", "/dev/null", "--trace=/^(umount2|readlink(at)?)$",
+                               "--inject=umount2:delay_enter=100ms", "--inject=/^readlink(at)?$:delay_enter=200ms"])
+            node.cli("wait", "--mount", path)
+            self.assertTrue(os.statvfs(path).f_flag & os.ST_RDONLY, node.tail())
+            node.kill()
+
     def test_settings_are_found_again_through_links(self):
         cluster = Cluster(1)
         path, link = (os.path.join(cluster.directory, name) for name in ("models", "link"))

@@ -175,16 +175,22 @@ bool mount_point_is_in_volume(const char *path)
 
 /* FUSE answers an empty mask without a request, and even to a caller that it does not allow into the
  * mount. */
-uint64_t mount_point_find_device(const char *path)
+static uint64_t find_device_at(int directory, const char *path, int flags)
 {
     struct statx status;
-    if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &status) != 0)
+    if (statx(directory, path, AT_STATX_DONT_SYNC | flags, 0, &status) != 0)
         return 0;
     return makedev(status.stx_dev_major, status.stx_dev_minor);
 }
 
-/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root. */
-int mount_point_resolve(const char *directory, char ret_path[PATH_MAX])
+uint64_t mount_point_find_device(const char *path)
+{
+    return find_device_at(AT_FDCWD, path, 0);
+}
+
+/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root. Returns EAGAIN if
+ * the directory has been unmounted meanwhile, because the kernel then names the root of that mount "/". */
+static int try_resolve(const char *directory, char ret_path[PATH_MAX])
 {
     char link[32];
 
@@ -194,11 +200,24 @@ int mount_point_resolve(const char *directory, char ret_path[PATH_MAX])
 
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     const ssize_t n = readlink(link, ret_path, PATH_MAX - 1);
-    const int error = n < 0 ? errno : 0;
+    int error = n < 0 ? errno : 0;
+
+    /* While the descriptor is open, no other mount can get its device number. */
+    if (error == 0 && find_device_at(fd, "", AT_EMPTY_PATH) != mount_point_find_device(directory))
+        error = EAGAIN;
     close(fd);
 
     if (error == 0)
         ret_path[n] = '\0';
+    return error;
+}
+
+int mount_point_resolve(const char *directory, char ret_path[PATH_MAX])
+{
+    int error = EAGAIN;
+
+    for (int i = 0; i <= LAYERS_MAX && error == EAGAIN; i++)
+        error = try_resolve(directory, ret_path);
     return error;
 }
 

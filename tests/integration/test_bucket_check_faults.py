@@ -14,7 +14,9 @@ from bucket_faults import FaultyBucket
 from metrics import metric
 
 DATA = os.urandom(200_000)
-SHORT = ("--bucket-gc-grace", "3", "--bucket-url-lifetime", "2", "--bucket-direct-size", "64K")
+DIRECT = ("--bucket-direct-size", "64K")
+# Only for the collection: on a busy machine, such a URL may expire before a cache's request arrives.
+SHORT_GRACE = ("--bucket-gc-grace", "3", "--bucket-url-lifetime", "2")
 AT_ONCE = 8  # Most cases wait for retries or for the grace period.
 
 # The probes that may report a fault in each kind of request.
@@ -57,15 +59,15 @@ class AnyCloud:
     def use_volume(self, proxy):
         """Caches write and read the bucket themselves. The volume is cloned, collected and recovered."""
         name = f"v{os.urandom(4).hex()}"
-        with BucketCluster(1, SHORT, self.server, proxy.url) as cluster:
+        with BucketCluster(1, DIRECT, self.server, proxy.url) as cluster:
             voter = cluster[1]
             cluster.create(name)
-            writer = cluster.add_cache("writer", *SHORT, *metrics_option())
+            writer = cluster.add_cache("writer", *DIRECT, *metrics_option())
             writer.cli("put", name, "-", "kept", input=DATA)
             self.assertGreater(metric(writer, "remora_bucket_sent_bytes_total"), len(DATA))
             writer.stop()
 
-            reader = cluster.add_cache("reader", *SHORT, *metrics_option())
+            reader = cluster.add_cache("reader", *DIRECT, *metrics_option())
             self.assertTrue(reader.cli("cat", name, "kept").stdout == DATA)
             self.assertGreaterEqual(metric(reader, "remora_bucket_received_bytes_total"), len(DATA))
             reader.stop()
@@ -74,13 +76,17 @@ class AnyCloud:
             voter.cli("volume", "bucket", "clone", "--wait")
             self.collect_garbage(cluster, name)
 
-        with BucketCluster(1, SHORT, self.server, proxy.url) as heir:
+        with BucketCluster(1, DIRECT, self.server, proxy.url) as heir:
             for prefix in name, f"clone-{name}":
                 heir[1].cli("volume", "recover", prefix, "--from", f"{self.server.root}/{prefix}", "--force")
                 self.assertTrue(heir[1].cli("cat", prefix, "kept").stdout == DATA)
 
     def collect_garbage(self, cluster, name):
         voter = cluster[1]
+        voter.stop()
+        voter.arguments += SHORT_GRACE
+        voter.start().wait_cluster()
+
         voter.cli("put", name, "-", "gone", input=DATA[::-1])
         voter.cli("volume", "bucket", name, "--wait")
         voter.cli("rm", name, "gone")
@@ -96,7 +102,7 @@ class AnyCloud:
     def create_volume(self, proxy):
         """The creation is refused, or the volume gets a recovery point."""
         name = f"v{os.urandom(4).hex()}"
-        with BucketCluster(1, SHORT, self.server, proxy.url) as cluster:
+        with BucketCluster(1, DIRECT, self.server, proxy.url) as cluster:
             voter = cluster[1]
             creation = voter.cli("volume", "create", name, "--bucket", f"{self.server.root}/{name}", check=None)
             if creation.returncode != 0:

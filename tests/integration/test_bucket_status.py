@@ -33,7 +33,7 @@ class Status(unittest.TestCase):
         cls.proxy = cls.enterClassContext(http_servers.Proxy(server.url))
         cls.port = remora.free_ports(1)[0]
         cls.cluster = cls.enterClassContext(bucket_cluster.BucketCluster(
-            1, ["--metrics", f"127.0.0.1:{cls.port}"], server, cls.proxy.url, {1: {"AWS_MAX_ATTEMPTS": "1"}}))
+            1, ["--metrics", f"127.0.0.1:{cls.port}"], server, cls.proxy.url, {1: {"AWS_MAX_ATTEMPTS": "2"}}))  # R2 throttles a repeated claim.
         cls.voter, cls.sidecar = cls.cluster[1], cls.cluster.add_cache("sidecar")
 
     def gauge(self, name, volume):

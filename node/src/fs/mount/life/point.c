@@ -188,8 +188,8 @@ uint64_t mount_point_find_device(const char *path)
     return find_device_at(AT_FDCWD, path, 0);
 }
 
-/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root. Returns EAGAIN if
- * the directory has been unmounted meanwhile, because the kernel then names the root of that mount "/". */
+/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root.
+ * Returns EAGAIN if a mount has come or gone meanwhile: the kernel names the root of a detached mount "/". */
 static int try_resolve(const char *directory, char ret_path[PATH_MAX])
 {
     char link[32];
@@ -216,6 +216,7 @@ int mount_point_resolve(const char *directory, char ret_path[PATH_MAX])
 {
     int error = EAGAIN;
 
+    /* mount_point_clear_dead may remove one layer during each attempt. */
     for (int i = 0; i <= LAYERS_MAX && error == EAGAIN; i++)
         error = try_resolve(directory, ret_path);
     return error;

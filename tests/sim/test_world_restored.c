@@ -526,6 +526,52 @@ static void a_liar_and_a_lagging_voter_change_nothing(void **state)
     test_three_end(&three);
 }
 
+/* A voter's deltas reach only the next voter. Once the ring is stalled, the voters hear nothing more about commits. */
+static int send_in_a_ring(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    const bool *is_stalled = context;
+    if (from == CACHE || to == CACHE ||
+        (module != GOSSIP_MODULE_QUORUM && module != GOSSIP_MODULE_REPLICATION))
+        return 0;
+    return *is_stalled || module == GOSSIP_MODULE_REPLICATION ||
+           (type == QUORUM_REPLICATE && to != (from + 1) % VOTERS);
+}
+
+/* Each commit is held by another majority, so no voter has all that the cache has applied. */
+static void voters_that_lack_different_commits_have_lost_nothing(void **state)
+{
+    static const char *const paths[VOTERS] = {"first", "second", "third"};
+    struct world_call *commits[VOTERS];
+    struct test_three three;
+    bool is_stalled = false;
+    (void)state;
+    test_three_default(&three, 750, VOTERS + 1);
+    world_run_for(three.world, 3000);
+
+    for (size_t i = 0; i < VOTERS; i++)
+        test_put_text(three.world, i, &three.views[i], paths[i], "committed");
+    world_network_set_filter(three.world, send_in_a_ring, &is_stalled);
+    for (size_t i = 0; i < VOTERS; i++)
+        commits[i] = world_view_commit_start(three.world, i, &three.views[i]);
+    for (size_t i = 0; i < VOTERS; i++)
+        assert_int_equal(world_call_wait(three.world, commits[i]), 0);
+    is_stalled = true;
+
+    for (uint64_t ms = 0; ms < 2 * DISSENT_ABSENT_MS; ms += 100) {
+        world_run_for(three.world, 100);
+        assert_false(gossip_peer_is_diverged(world_peer(three.world, CACHE), &three.volume));
+    }
+    const struct attached_volume *attached =
+        attached_volume_find(&world_peer(three.world, CACHE)->table, &three.volume);
+    assert_int_equal(replica_volume_state(attached->volume)->applied.n, VOTERS);
+    assert_int_not_equal(attached->audit.round, 0);
+    assert_null(rescue_of(three.world, &three.volume));
+
+    world_network_set_filter(three.world, NULL, NULL);
+    test_converge(three.world, 60000);
+    test_three_end(&three);
+}
+
 /* After one audit has outvoted the liar, the same lie starts no other audit, for which reloads would wait. */
 static void a_repeated_lie_raises_no_new_doubt(void **state)
 {
@@ -566,6 +612,7 @@ int main(void)
         cmocka_unit_test(a_long_commit_adds_the_directories_that_the_rewind_removed),
         cmocka_unit_test(a_new_seat_does_not_spread_its_history),
         cmocka_unit_test(a_liar_and_a_lagging_voter_change_nothing),
+        cmocka_unit_test(voters_that_lack_different_commits_have_lost_nothing),
         cmocka_unit_test(a_repeated_lie_raises_no_new_doubt),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -91,6 +91,7 @@
     X(CUT_WITHOUT_PROPOSALS, "a voter releases a proposal whose second dot was cut off")                     \
     X(FREE_AWAITS_LOST_MAP, "freeing history ends although a voter cannot rebuild its map")                  \
     X(FOLLOW_LAGGING_VOTER, "a rescue holds no commit of the restored voters")                               \
+    X(ADD_UP_LACKS, "voters that lack different commits do not make a cache rewind")                         \
     X(AWAIT_LOST_DOT, "a sequencer stops waiting for a dot that its voter has lost")                         \
     X(REPEATED_ROUND_IS_PROGRESS, "a commit times out although a voter keeps sending it back")               \
     X(REFUSAL_IS_PROGRESS, "a lost piece is requested again while its source refuses others")                \

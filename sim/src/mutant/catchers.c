@@ -589,6 +589,7 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_CUT_WITHOUT_PROPOSALS] = "test_world_rare_states/a_cut_makes*",
     [REPLICA_MUTANT_FREE_AWAITS_LOST_MAP] = "test_world_rare_states/freeing_history*",
     [REPLICA_MUTANT_FOLLOW_LAGGING_VOTER] = "test_world_restored/the_rescue_is_not_misled_by_a_lagging_voter",
+    [REPLICA_MUTANT_ADD_UP_LACKS] = "test_world_restored/voters_that_lack_different*",
     [REPLICA_MUTANT_AWAIT_LOST_DOT] = "test_world_rare_states/the_sequencer_stops_waiting*",
     [REPLICA_MUTANT_REPEATED_ROUND_IS_PROGRESS] =
         "test_world_condition/a_commit_times_out_behind_a_lagging_sequencer",

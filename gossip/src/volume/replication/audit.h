@@ -51,6 +51,8 @@ struct attached_audit {
     bool foreign; /* it has applied dots that do not exist under the registry's configuration */
     struct replica_vector baseline; /* what was applied when this audit began */
     struct replica_vector newest;   /* what seats have called committed since */
+    /* For each entry of the baseline, and then for its `since`: the seats that lack it */
+    gossip_seat_set lacking[REPLICA_VECTOR_MAX + 1];
     uint64_t round, until_ms, rest_until_ms;
 };
 

@@ -2,11 +2,13 @@
  * replication/audit.h draws the states.
  *
  * The question is the ASK of a reload, which every version answers. An answer to this audit's round was given
- * after the baseline had been applied here, and so after a majority had held it. Within one history those
- * voters can never lack it. */
+ * after the baseline had been applied here, and so after a majority had held each of its dots. Within one
+ * history, no majority can then lack the same dot. But every voter may lack some dot, because those majorities
+ * differ. */
 #include "volume/quorum/quorum.h"
 
 #include "gossip/rpc.h"
+#include "replica/mutant.h"
 #include "volume/quorum/quorum_wire.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/lean.h"
@@ -56,6 +58,7 @@ static void begin_audit(struct gossip_quorum *quorum, struct attached_volume *at
     replica_vector_clear(&audit->newest);
     audit->round = ++quorum->rounds;
     audit->until_ms = now_ms + quorum->options.away_ms;
+    memset(audit->lacking, 0, sizeof audit->lacking);
     audit->answered = audit->behind = 0;
     audit->agreed = false;
 }
@@ -130,6 +133,28 @@ void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, st
     }
 }
 
+/* `part` is an index of attached_audit.lacking. */
+static bool has_part(const struct replica_vector *known, const struct replica_vector *baseline, size_t part)
+{
+    if (REPLICA_MUTANT(ADD_UP_LACKS))
+        return replica_vector_covers(known, baseline);
+    if (part == baseline->n)
+        return known->since >= baseline->since;
+    return replica_vector_get(known, &baseline->entries[part].actor) >= baseline->entries[part].seq;
+}
+
+/* The seats that lack the part of the baseline from which the most seats dissent. */
+static gossip_seat_set find_widest_lack(const struct attached_audit *audit)
+{
+    const gossip_seat_set others = ~audit->dissent.contradicts;
+    gossip_seat_set widest = audit->lacking[0];
+
+    for (size_t part = 1; part <= audit->baseline.n; part++)
+        if (__builtin_popcount(audit->lacking[part] & others) > __builtin_popcount(widest & others))
+            widest = audit->lacking[part];
+    return widest;
+}
+
 void quorum_audit_hear(struct attached_volume *attached, int seat, uint64_t round,
                        const struct replica_vector *held, const struct replica_vector *committed,
                        struct gossip_update *update)
@@ -142,9 +167,12 @@ void quorum_audit_hear(struct attached_volume *attached, int seat, uint64_t roun
     (void)replica_vector_join(&known, committed); /* a voter that knows of a commit will fetch it */
     audit_hear_committed(attached, committed);
     audit->answered |= bit;
-    if (audit->foreign || !replica_vector_covers(&known, &audit->baseline))
-        audit->dissent.lacks |= bit;
-    else
-        audit->dissent.lacks &= ~bit;
+
+    for (size_t part = 0; part <= audit->baseline.n; part++) {
+        audit->lacking[part] &= ~bit;
+        if (audit->foreign || !has_part(&known, &audit->baseline, part))
+            audit->lacking[part] |= bit;
+    }
+    audit->dissent.lacks = find_widest_lack(audit);
     update->again = true;
 }

@@ -1,6 +1,7 @@
 """Many real caches on one machine, and what they cost."""
 import contextlib
 import os
+import pathlib
 import time
 from collections.abc import Sequence
 
@@ -8,6 +9,7 @@ import remora
 
 SETTLE_S = 600 * remora.SLOW  # until everybody knows everybody, on a machine with far too few CPUs
 ESTABLISHED = "01"  # in /proc/net/tcp
+CACHE_NICE = 15  # 150 such caches weigh as much as five other processes.
 
 
 def list_alive(node: remora.Node) -> set[str]:
@@ -35,6 +37,15 @@ def start_caches(cluster: remora.Cluster, n: int, program: str = remora.REMORA) 
         cache.program = program
         cache.start(wait=False)
     return caches
+
+
+def lower_priority(caches: Sequence[remora.Node]) -> None:
+    """With equal shares of a saturated machine, a voter would get no more CPU time than one of the caches that it serves."""
+    for cache in caches:
+        os.setpriority(os.PRIO_PGRP, cache.process.pid, CACHE_NICE)
+        # Linux may schedule each session as a group, with a nice value of its own. Only root may set many of them quickly.
+        with contextlib.suppress(FileNotFoundError, BlockingIOError):
+            pathlib.Path(f"/proc/{cache.process.pid}/autogroup").write_text(str(CACHE_NICE))
 
 
 def count_connections(nodes: Sequence[remora.Node]) -> list[int]:

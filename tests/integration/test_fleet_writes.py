@@ -87,6 +87,7 @@ class FleetWrites(unittest.TestCase):
             crowds.wait_settled(cluster.nodes)
             paths = [stack.enter_context(mounted(cache, "v", "--commit", "auto", name=f"{cache.name}.mnt"))
                      for cache in caches]
+            crowds.lower_priority(caches)
             idle = idle_cores(voters)
 
             # The writers are spread over the interval, as those of independent jobs are.
@@ -110,6 +111,9 @@ class FleetWrites(unittest.TestCase):
 
             for voter in voters:
                 wait_arrived(voter, written)
+            for cache in caches:
+                self.assertNotRegex(pathlib.Path(cache.log).read_text(), "history_(diverged|rescued)")
+
             remora.wait_for(lambda: f"the caches have {crowds.count_connections(caches)} connections",
                             lambda: max(crowds.count_connections(caches)) <= CONNECTIONS_MAX, CLOSED_S)
             print(f"A cache has at most {max(crowds.count_connections(caches))} connections.")

@@ -135,6 +135,7 @@ def apply_under_lock(cluster: network_work.Cluster, holder: networks.Node, apply
     cluster.spawn(lambda: cluster.record(holder, "lock", functools.partial(worker.increment, hold)))
     try:
         assert locked.wait(ROOMY_S), f"{holder.name} does not get the lock"
+        assert not worker.is_mount_open_here(), "commands would inherit a file; see network_counter.py"
         apply()
     finally:
         applied.set()

@@ -4,18 +4,19 @@ Each cache has one thread for each kind of work. A thread records its calls, and
 that network_faults.py can judge them by the faults that were in effect."""
 import contextlib
 import dataclasses
-import fcntl
 import functools
 import itertools
 import os
 import pathlib
 import random
 import subprocess
+import sys
 import threading
 import time
 from collections.abc import Callable
 
 import network_bucket
+import network_counter
 import networks
 import remora
 
@@ -96,14 +97,27 @@ class Worker:
         self.is_renaming = False
 
     def increment(self, while_locked: Callable[[], None] = lambda: None) -> None:
-        with open(self.top / "lock", "r+b") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            value = int((self.top / "counter").read_text())
-            while_locked()
+        command = [sys.executable, "-I", "-S", network_counter.__file__, str(self.top)]
 
-            with open(self.top / "counter", "r+", encoding="ascii") as counter:
-                counter.write(f"{value + 1:8}")
-            fcntl.flock(lock, fcntl.LOCK_UN)
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+                              text=True) as program:
+            assert program.stdout is not None
+            if program.stdout.readline():
+                while_locked()
+            _, errors = program.communicate()
+
+        if program.returncode == network_counter.FAILED_CALL:
+            raise OSError(errors)
+        if program.returncode != 0:  # No fault excuses this, such as a counter that is no number.
+            raise RuntimeError(errors)
+
+    def is_mount_open_here(self) -> bool:
+        """Whether the test's own process has a descriptor of a file in this cache's mount."""
+        for descriptor in pathlib.Path("/proc/self/fd").iterdir():
+            with contextlib.suppress(FileNotFoundError):  # It was closed meanwhile.
+                if descriptor.readlink().parent.name == self.top.name:
+                    return True
+        return False
 
     def kinds(self) -> dict[str, Callable[[], None]]:
         return {"commit": self.commit, "read": self.read, "origin": self.read_origin, "rename": self.rename,

@@ -40,10 +40,12 @@ def start_caches(cluster: remora.Cluster, n: int, program: str = remora.REMORA) 
 
 
 def lower_priority(caches: Sequence[remora.Node]) -> None:
-    """With equal shares of a saturated machine, a voter would get no more CPU time than one of the caches that it serves."""
+    """With equal shares of a saturated machine, a voter would get no more CPU time than one of the caches
+    that it serves."""
     for cache in caches:
         os.setpriority(os.PRIO_PGRP, cache.process.pid, CACHE_NICE)
-        # Linux may schedule each session as a group, with a nice value of its own. Only root may set many of them quickly.
+        # Linux may schedule each session as a group, with a nice value of its own. Only root may set many of
+        # them quickly.
         with contextlib.suppress(FileNotFoundError, BlockingIOError):
             pathlib.Path(f"/proc/{cache.process.pid}/autogroup").write_text(str(CACHE_NICE))
 

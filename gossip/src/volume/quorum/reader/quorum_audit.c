@@ -13,6 +13,7 @@
 #include "volume/replication/activity.h"
 #include "volume/replication/lean.h"
 
+#include <assert.h>
 #include <string.h>
 
 #define ASK_MS  500
@@ -136,6 +137,8 @@ void quorum_audit_tick(struct gossip_quorum *quorum, struct gossip_time time, st
 /* `part` is an index of attached_audit.lacking. */
 static bool has_part(const struct replica_vector *known, const struct replica_vector *baseline, size_t part)
 {
+    assert(part <= baseline->n);
+
     if (REPLICA_MUTANT(ADD_UP_LACKS))
         return replica_vector_covers(known, baseline);
     if (part == baseline->n)
@@ -143,14 +146,15 @@ static bool has_part(const struct replica_vector *known, const struct replica_ve
     return replica_vector_get(known, &baseline->entries[part].actor) >= baseline->entries[part].seq;
 }
 
-/* The seats that lack the part of the baseline from which the most seats dissent. */
+/* Returns the seats that lack one and the same part of the baseline. It chooses the part that adds the most
+ * seats to those that contradict, because that part comes closest to a dissenting majority. */
 static gossip_seat_set find_widest_lack(const struct attached_audit *audit)
 {
-    const gossip_seat_set others = ~audit->dissent.contradicts;
+    const gossip_seat_set uncounted = ~audit->dissent.contradicts;
     gossip_seat_set widest = audit->lacking[0];
 
     for (size_t part = 1; part <= audit->baseline.n; part++)
-        if (__builtin_popcount(audit->lacking[part] & others) > __builtin_popcount(widest & others))
+        if (__builtin_popcount(audit->lacking[part] & uncounted) > __builtin_popcount(widest & uncounted))
             widest = audit->lacking[part];
     return widest;
 }

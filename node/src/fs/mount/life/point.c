@@ -189,7 +189,8 @@ uint64_t mount_point_find_device(const char *path)
 }
 
 /* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root.
- * Returns EAGAIN if a mount has come or gone meanwhile: the kernel names the root of a detached mount "/". */
+ * Returns EAGAIN if the directory's device has changed meanwhile, because the kernel names the root of a
+ * detached mount "/". */
 static int try_resolve(const char *directory, char ret_path[PATH_MAX])
 {
     char link[32];

@@ -5,8 +5,8 @@
 It prints a line once it has the lock, and goes on when its standard input ends.
 
 This is a process of its own, because each command that the test starts closes its copies of the test's
-descriptors. In a shared mount, that commits a written file. A command that is to repair the network would
-therefore wait for a commit that needs the network."""
+descriptors. In a shared mount, that commits a file that was changed in place. A command that is to repair the
+network would therefore wait for a commit that needs the network."""
 import fcntl
 import pathlib
 import sys

@@ -109,10 +109,10 @@ class Worker:
         if program.returncode == network_counter.FAILED_CALL:
             raise OSError(errors)
         if program.returncode != 0:  # No fault excuses this, such as a counter that is no number.
-            raise RuntimeError(errors)
+            raise RuntimeError(f"exit code {program.returncode}: {errors}")
 
     def is_mount_open_here(self) -> bool:
-        """Whether the test's own process has a descriptor of a file in this cache's mount."""
+        """Whether the test's own process has a descriptor of a file at the top of this cache's mount."""
         for descriptor in pathlib.Path("/proc/self/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):  # It was closed meanwhile.
                 if descriptor.readlink().parent.name == self.top.name:

@@ -16,7 +16,7 @@
 /* The seats are those of one configuration; zero the struct when it changes. */
 struct dissent {
     gossip_seat_set contradicts; /* they have another state at the same position */
-    gossip_seat_set lacks;       /* they all lack one entry that this node had applied before it asked */
+    gossip_seat_set lacks;       /* they all lack the same part of what this node had before it asked */
     uint64_t since_ms;           /* since when they are a majority; 0: they are none */
 };
 

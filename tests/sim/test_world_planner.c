@@ -21,6 +21,7 @@ static struct test_three three;
 struct files {
     const char *directory;
     size_t n;
+    bool has_uneven_names; /* Suffixes give the names lengths that are unrelated to their order. */
     struct replica_content_id contents[IMAGES];
 };
 
@@ -41,19 +42,20 @@ static int end(void **state)
 static const char *path_of(const struct files *files, size_t i)
 {
     static char text[64];
+    const int suffix_n = files->has_uneven_names ? (int)(gossip_mix(i) % 8) : 0;
 
-    snprintf(text, sizeof text, "%s%s%02zu", files->directory, files->directory[0] != '\0' ? "/" : "", i);
+    snprintf(text, sizeof text, "%s%s%02zu%.*s", files->directory, files->directory[0] != '\0' ? "/" : "", i,
+             suffix_n, "xxxxxxx");
     return text;
 }
 
 /* The first `shared` files are equal in all versions. */
-static struct files publish(const char *directory, size_t n, size_t size, size_t shared, uint64_t version)
+static struct files publish_files(struct files files, size_t size, size_t shared, uint64_t version)
 {
-    struct files files = {.directory = directory, .n = n};
     uint8_t *bytes = malloc(size);
 
     assert_non_null(bytes);
-    for (size_t i = 0; i < n; i++) {
+    for (size_t i = 0; i < files.n; i++) {
         test_fill(bytes, size, 1 + i + (i < shared ? 0 : version * IMAGES));
         replica_merkle_content(bytes, size, &files.contents[i]);
         assert_int_equal(
@@ -63,6 +65,11 @@ static struct files publish(const char *directory, size_t n, size_t size, size_t
 
     assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
     return files;
+}
+
+static struct files publish(const char *directory, size_t n, size_t size, size_t shared, uint64_t version)
+{
+    return publish_files((struct files){.directory = directory, .n = n}, size, shared, version);
 }
 
 static struct replica_id open_view(struct replica_view_options options)
@@ -288,6 +295,53 @@ static void orders_are_cancelled_when_their_tree_makes_way(void **state)
     assert_int_equal(count_fetching(&first), 0);
 }
 
+/* Misses all files with uneven names in that order, and returns what the planner has counted. */
+static struct planner_sample sample_uneven_names(const size_t order[IMAGES])
+{
+    const struct files files = publish_files(
+        (struct files){.directory = "d", .n = IMAGES, .has_uneven_names = true}, IMAGE, 0, 1 /* version */);
+    const struct replica_id view = open_latest();
+
+    for (size_t node = 0; node < READER; node++)
+        world_link_clog(three.world, node, READER, SWARM_READER_MS);
+    for (size_t i = 0; i < IMAGES; i++) {
+        start_miss(view, &files, order[i], 0);
+        world_run_for(three.world, 1);
+    }
+
+    const struct planner *planner = gossip_peer_swarm(world_peer(three.world, READER))->planner;
+    assert_int_equal(planner->trees.n, 1);
+    return REPLICA_ITEM(planner->trees.first, struct planner_scope, link)->sample;
+}
+
+static void a_shuffled_order_of_uneven_names_is_an_epoch(void **state)
+{
+    size_t order[IMAGES] = {0};
+    (void)state;
+
+    for (size_t i = 0; i < IMAGES; i++) {
+        const size_t other = gossip_mix(IMAGES + i) % (i + 1);
+        order[i] = order[other];
+        order[other] = i;
+    }
+
+    const struct planner_sample sample = sample_uneven_names(order);
+    assert_true(planner_random_reads_all(&sample, PLANNER_SMALL_FILES, IMAGES));
+}
+
+static void a_sorted_order_of_uneven_names_never_goes_back(void **state)
+{
+    size_t order[IMAGES];
+    (void)state;
+
+    for (size_t i = 0; i < IMAGES; i++)
+        order[i] = i;
+
+    const struct planner_sample sample = sample_uneven_names(order);
+    assert_true(sample.jumps > 0);
+    assert_int_equal(sample.jumps_back, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -302,6 +356,8 @@ int main(void)
         TEST(a_reload_ends_the_rest_after_a_pass),
         TEST(orders_are_cancelled_when_their_reader_has_gone),
         TEST(orders_are_cancelled_when_their_tree_makes_way),
+        TEST(a_shuffled_order_of_uneven_names_is_an_epoch),
+        TEST(a_sorted_order_of_uneven_names_never_goes_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

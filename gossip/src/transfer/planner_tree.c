@@ -529,9 +529,12 @@ static bool count_file_jump(const struct planner *planner, struct tree *tree,
         if (earlier.size == 0)
             continue;
 
-        /* A longer name is no step back, because 10 follows 9. */
-        const bool goes_back = path.size <= earlier.size &&
-                               replica_bytes_compare(path.text, path.size, earlier.text, earlier.size) < 0;
+        /* A sorted reader takes 10 either before or after 9, so such a pair has no direction. To count it as
+         * a step forward would hide the random order of names whose lengths differ. */
+        const bool goes_back = replica_bytes_compare(path.text, path.size, earlier.text, earlier.size) < 0;
+        if (path.size != earlier.size && goes_back != (path.size < earlier.size))
+            continue;
+
         planner_random_count(&tree->scope.sample, goes_back);
         return goes_back;
     }

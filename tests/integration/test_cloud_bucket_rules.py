@@ -3,13 +3,12 @@
 import base64
 import contextlib
 import datetime
+import http.client
 import json
 import os
 import tempfile
 import unittest
-import urllib.error
 import urllib.parse
-import urllib.request
 
 import azure_cloud
 import buckets
@@ -43,12 +42,13 @@ result = requests.put(session, b"abc").status_code
 
 
 def status_of(method, url, body):
-    request = urllib.request.Request(url, body, {"x-ms-blob-type": "BlockBlob"}, method=method)
-    try:
-        with urllib.request.urlopen(request) as response:
-            return response.status
-    except urllib.error.HTTPError as error:
-        return error.code
+    """A server that refuses a request may answer and close the connection before it has read the body."""
+    parts = urllib.parse.urlsplit(url)
+
+    with contextlib.closing(http.client.HTTPConnection(parts.netloc)) as connection:
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError):
+            connection.request(method, f"{parts.path}?{parts.query}", body, {"x-ms-blob-type": "BlockBlob"})
+        return connection.getresponse().status
 
 
 def check_bucket(server, **variables):

@@ -342,6 +342,23 @@ static void a_sorted_order_of_uneven_names_never_goes_back(void **state)
     assert_int_equal(sample.jumps_back, 0);
 }
 
+/* Numbers without leading zeros have this order too. */
+static void an_order_by_length_never_goes_back(void **state)
+{
+    const struct files files = {.directory = "", .has_uneven_names = true};
+    size_t order[IMAGES], n = 0;
+    (void)state;
+
+    for (size_t length = 1; n < IMAGES; length++)
+        for (size_t i = 0; i < IMAGES; i++)
+            if (strlen(path_of(&files, i)) == length)
+                order[n++] = i;
+
+    const struct planner_sample sample = sample_uneven_names(order);
+    assert_true(sample.jumps > 0);
+    assert_int_equal(sample.jumps_back, 0);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -358,6 +375,7 @@ int main(void)
         TEST(orders_are_cancelled_when_their_tree_makes_way),
         TEST(a_shuffled_order_of_uneven_names_is_an_epoch),
         TEST(a_sorted_order_of_uneven_names_never_goes_back),
+        TEST(an_order_by_length_never_goes_back),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

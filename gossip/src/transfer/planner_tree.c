@@ -518,7 +518,7 @@ static bool find_root(const struct planner *planner, const struct gossip_swarm_e
 }
 
 /* The threads of a reader overtake each other, so a miss is compared with one in the older half of the
- * remembered ones. Returns whether it lies before that one. */
+ * remembered ones. Returns whether it lies before that one, and false if none can be compared. */
 static bool count_file_jump(const struct planner *planner, struct tree *tree,
                             const struct gossip_swarm_event *miss)
 {
@@ -529,10 +529,11 @@ static bool count_file_jump(const struct planner *planner, struct tree *tree,
         if (earlier.size == 0)
             continue;
 
-        /* A sorted reader takes 10 either before or after 9, so such a pair has no direction. To count it as
-         * a step forward would hide the random order of names whose lengths differ. */
+        /* A sorted reader may take 10 before or after 9, so a jump has a direction only if byte order and
+         * length agree. To count the others as forward would hide a random order of such names. */
         const bool goes_back = replica_bytes_compare(path.text, path.size, earlier.text, earlier.size) < 0;
-        if (path.size != earlier.size && goes_back != (path.size < earlier.size))
+        const bool orders_agree = path.size == earlier.size || goes_back == (path.size < earlier.size);
+        if (!orders_agree)
             continue;
 
         planner_random_count(&tree->scope.sample, goes_back);

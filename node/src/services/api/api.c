@@ -309,10 +309,7 @@ static void on_tick(void *context)
     if (api->trim)
         malloc_trim(0);
     api->trim = false;
-    if (now_ms >= api->commit_at_ms && !api->stopping) {
-        api->commit_at_ms = now_ms + 1000ull * node_get_config(api->node)->background_commit_s;
-        background_commit(api);
-    }
+    background_tick(api, now_ms);
     node_loop_timer_set(api->tick, now_ms + TICK_MS);
 }
 
@@ -343,7 +340,7 @@ int node_api_new(struct node *node, const char *socket_path, struct node_api **r
         .peer = node_get_peer(node), .begin = api_origin_listing_begin, .context = api};
     randombytes_buf(&api->refresh.seed, sizeof api->refresh.seed);
     gossip_refresh_serve(&api->refresh);
-    api->commit_at_ms = node_now_ms() + 1000ull * node_get_config(node)->background_commit_s;
+    api->committed_ms = node_now_ms();
     node_loop_timer_set(api->tick, node_now_ms() + TICK_MS);
     *ret_api = api;
     return 0;

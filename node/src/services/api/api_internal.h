@@ -64,7 +64,7 @@ struct node_api {
     bool stopping;
     struct node_timer *later, *tick;
     uint64_t started_ms;
-    uint64_t commit_at_ms; /* next background commit */
+    uint64_t committed_ms; /* when the timer of background commits last fired */
     struct replica_list sessions;
     struct api_memory memory;
     bool trim; /* many answers were thrown away: libc gives that memory back only if told to */
@@ -89,6 +89,8 @@ void api_call_review_held_error(struct api_call *call, uint64_t next_ms);
 /* background.c */
 void background_sweep(struct node_api *api);  /* closes private views whose connection has gone */
 void background_commit(struct node_api *api); /* publishes what is dirty in AUTO views */
+/* Calls background_commit once in each interval of --background-commit. */
+void background_tick(struct node_api *api, uint64_t now_ms);
 /* Whether the timer may commit the view now, if it has changes. */
 bool background_may_commit(const struct node_api *api, const struct replica_view_info *info);
 void background_close(struct node_api *api);

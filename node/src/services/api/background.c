@@ -1,8 +1,9 @@
-/* What happens without a call: private views end with their connection, AUTO views are published every few
- * seconds. */
+/* What happens without a call: private views end with their connection, and a timer publishes AUTO views every few
+ * seconds. node.commit_now does the timer's work at a moment that its caller chooses. */
 #include "fs/mount/mount.h"
 #include "platform/process/log.h"
 #include "services/api/api_internal.h"
+#include "services/api/methods.h"
 #include "services/api/pin_keeper.h"
 #include "services/api/view_attach.h"
 #include "services/api/view_keep.h"
@@ -13,6 +14,7 @@
 
 #define REASON_MAX (REPLICA_PATH_MAX + 512) /* of a sentence that names a file */
 #define SWEEPS_MAX 256 /* at once: the views of an ended program must not fill the peer's queue of edits */
+#define POLL_MS    2   /* between checks whether the commits of node.commit_now have ended */
 
 /* What could not be published */
 
@@ -170,6 +172,8 @@ void background_sweep(struct node_api *api)
     }
 }
 
+/* Background commits */
+
 bool background_may_commit(const struct node_api *api, const struct replica_view_info *info)
 {
     struct node_mounts *mounts = node_get_mounts(api->node);
@@ -193,6 +197,37 @@ void background_commit(struct node_api *api)
         if (info->dirty > 0 && info->commit == REPLICA_COMMIT_NONE && !is_on_errand(api, &info->options.id) &&
             background_may_commit(api, info))
             start_errand(api, &info->options.id, API_ERRAND_COMMIT, NULL);
+    }
+}
+
+void background_tick(struct node_api *api, uint64_t now_ms)
+{
+    const uint64_t interval_ms = 1000ull * node_get_config(api->node)->background_commit_s;
+    if (api->stopping || now_ms < api->committed_ms + interval_ms)
+        return;
+
+    api->committed_ms = now_ms;
+    background_commit(api);
+}
+
+static bool is_committing(const struct node_api *api)
+{
+    REPLICA_LIST_EACH (const struct api_errand, errand, &api->errands, link)
+        if (errand->kind == API_ERRAND_COMMIT)
+            return true;
+    return false;
+}
+
+void api_background_commit_now(struct api_call *call)
+{
+    API_TASK (call) {
+        /* A stopping node makes its last commits itself. */
+        if (!call->api->stopping)
+            background_commit(call->api);
+
+        while (is_committing(call->api))
+            API_AWAIT(call, api_task_sleep(call, POLL_MS));
+        api_call_reply_nil(call);
     }
 }
 

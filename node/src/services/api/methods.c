@@ -18,6 +18,8 @@ static const struct api_method METHODS[] = {
     {"node.conflicts", api_conflicts, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
     {"node.space", api_volume_space_of_node, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
     {"node.losses", api_losses, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
+    {"node.commit_now", api_background_commit_now, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS,
+     API_AUDIT_ALL},
     {"node.gc", api_gc, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
     {"cluster.init", api_cluster_init, API_ON_NODE, NODE_RIGHT_ALL, false, API_CHANGES, API_AUDIT_ALL},
     {"cluster.members", api_cluster_members, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},

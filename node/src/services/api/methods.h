@@ -34,6 +34,9 @@ void api_dashboard_link(struct api_call *call);
 /* gc.c */
 void api_gc(struct api_call *call);
 
+/* background.c */
+void api_background_commit_now(struct api_call *call);
+
 /* conflicts.c */
 void api_conflicts(struct api_call *call);
 

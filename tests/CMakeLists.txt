@@ -145,7 +145,7 @@ const struct schedule_file SCHEDULES[] = {\n${rows}    {0},\n};\n")
   set_tests_properties(sim.mutants.missed PROPERTIES WILL_FAIL ON)
 endif()
 
-# The simulator's commands, with fresh seeds in each run.
+# The simulator's commands.
 add_labelled_test(sim.replay sim COMMAND remora-sim replay ${CMAKE_CURRENT_SOURCE_DIR}/sim/plans/writers-never-return.plan)
 add_labelled_test(sim.table_demers sim COMMAND remora-sim table demers)
 add_labelled_test(sim.fanout sim COMMAND remora-sim fanout --nodes 2 --size 4M)

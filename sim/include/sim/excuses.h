@@ -1,7 +1,7 @@
 /* excuses: the cases in which an oracle accepts what it would otherwise report, because a fault explains it.
  *
- * An excuse that applies often hides defects. So the oracles count each one, and remora-sim check fails if more seeds need it
- * than its limit allows. */
+ * An excuse that applies often hides defects. So the oracles count each one, and `remora-sim check --rates` fails if more
+ * seeds need it than its limit allows. */
 #ifndef SIM_EXCUSES_H
 #define SIM_EXCUSES_H
 

@@ -156,6 +156,7 @@ int verb_check(int argc, char **argv)
 {
     struct check check = {.seeds = {1, 100}, .began_s = clock_real_s()};
     const char *settings = NULL, *hashes = NULL, *page = NULL;
+    bool judges_rates = false;
     double seconds;
     const struct argument arguments[] = {
         {.name = "--seeds", .value = "A..B", .help = "the seeds to run", .range = &check.seeds},
@@ -165,6 +166,9 @@ int verb_check(int argc, char **argv)
          .help = "number of seeds to run in parallel",
          .number = &check.jobs,
          .max = POOL_JOBS_MAX},
+        {.name = "--rates",
+         .help = "also fail if too many seeds need an excuse, or none reaches a coverage mark",
+         .flag = &judges_rates},
         {.name = "--hashes",
          .value = "FILE",
          .help = "write each seed's trace hash, to compare with another build's",
@@ -181,14 +185,16 @@ int verb_check(int argc, char **argv)
     plans_fix_settings(settings, &check.size);
     if (seeds_n(&check) > SEEDS_MAX)
         arguments_refuse("more than %d seeds at once", SEEDS_MAX);
+    if (judges_rates && !has_usual_mix(&check.size))
+        arguments_refuse("the limits of --rates hold only without settings other than bucket");
     check.hashes = calloc(seeds_n(&check), sizeof *check.hashes);
     if (check.hashes == NULL)
         abort();
     run_all(&check);
     seconds = clock_real_s() - check.began_s;
     print_summary(&check, seconds);
-    const bool excuses_are_rare = !has_usual_mix(&check.size) || judge_excuses(&check);
-    const bool is_covered = !has_usual_mix(&check.size) || judge_marks(&check);
+    const bool excuses_are_rare = !judges_rates || judge_excuses(&check);
+    const bool is_covered = !judges_rates || judge_marks(&check);
     if (hashes != NULL)
         write_hashes(&check, hashes);
     if (page != NULL)

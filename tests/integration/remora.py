@@ -64,6 +64,10 @@ def within(seconds, what="it"):
     assert took <= seconds or not LONG, f"{what} took {took:.1f} s, more than {seconds} s"
 
 
+class Defect(Exception):
+    """A sanitizer's report, a crash or a wrong plural. No later attempt makes up for it, so it is no AssertionError, which `wait_for` would retry."""
+
+
 def report_in(text):
     """What a sanitizer said first, or None."""
     found = REPORT.search(text)
@@ -78,9 +82,11 @@ def run(*arguments, socket_path=None, timeout=600 * SLOW, prefix=(), **options):
         options["env"] = {"REMORA_SOCKET": "/nonexistent/remora.sock", **os.environ}
     result = subprocess.run([*prefix, REMORA, *arguments], capture_output=True, timeout=timeout, **options)
     if report := report_in(result.stderr.decode(errors="replace")):
-        raise AssertionError(f"remora {' '.join(arguments)}:\n{report}")
+        raise Defect(f"remora {' '.join(arguments)}:\n{report}")
+    if result.returncode in CRASHES and arguments[:1] not in (("run",), ("node",)):  # The tests of these two expect some signals.
+        raise Defect(f"remora {' '.join(arguments)} crashed: {result.stderr.decode(errors='replace')}")
     if arguments[:1] != ("run",) and MANY.search(result.stderr.decode(errors="replace")):
-        raise AssertionError(f"remora {' '.join(arguments)}: {result.stderr.decode(errors='replace')}")
+        raise Defect(f"remora {' '.join(arguments)}: {result.stderr.decode(errors='replace')}")
     return result
 
 
@@ -372,7 +378,7 @@ class Node:
 
     def start(self, wait=True, prefix=()):
         if self.process is not None and self.process.poll() in CRASHES:
-            raise AssertionError(f"{self.name} {self.problem()}")
+            raise Defect(f"{self.name} {self.problem()}")
         with open(self.log, "ab") as log:  # a session of its own: what runs it (strace) ends with it
             self.process = subprocess.Popen([*prefix, *self.command()], stdout=log, stderr=log, start_new_session=True,
                                             env={**os.environ, **self.environment})

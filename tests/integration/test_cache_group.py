@@ -17,23 +17,17 @@ class CacheGroup(unittest.TestCase):
         self.addCleanup(cluster.close)
         return Group(cluster, files)
 
-    def assert_sent(self, group, sent, most):
-        """On a machine that stalls for seconds, members time out and readers rightly use the voter."""
-        if group.timeouts() > 0 and not remora.LONG:
-            self.skipTest("a member timed out")
-        self.assertLessEqual(sent, most)
-
     @remora.full("eight epochs on five members")
     def test_epochs_a_join_and_a_kill(self):
         group = self.group(FILES)
         group.add("a", "b", "c", "d")
-        self.assert_sent(group, sum(group.epoch() for _ in range(5)), 1.2)
+        self.assertLessEqual(sum(group.epoch() for _ in range(5)), 1.2)
         status = json.loads(group.members[0].cli("cluster", "status", "--json").stdout)["cache_group"]
         self.assertEqual((status["name"], status["members"], status["fallbacks"]), ("train", 4, 0))
         self.assertGreater(status["received_bytes"], group.size / 2)
 
         group.add("e")  # It owns a fifth, and finds most of that at the previous owners.
-        self.assert_sent(group, group.epoch(), 0.1)
+        self.assertLessEqual(group.epoch(), 0.1)
         self.assertGreater(group.metric(group.members[-1], "group_relayed_bytes_total"), 0)
 
         group.members.pop(0).kill()
@@ -45,7 +39,7 @@ class CacheGroup(unittest.TestCase):
     def test_a_file_that_is_larger_than_any_cache_is_divided(self):
         group = self.group({"large": remora.scale(180, 2048) * MIB})
         group.add("a", "b", "c", "d", "e", "f")  # With so few stripes, the shares of four members may exceed a third.
-        self.assert_sent(group, sum(group.epoch(by_file=False) for _ in range(remora.scale(2, 5))), 1.2)
+        self.assertLessEqual(sum(group.epoch(by_file=False) for _ in range(remora.scale(2, 5))), 1.2)
 
     def test_a_divided_file_is_handed_out_as_a_copy(self):
         """The store's own file would be evicted whole, with the member's stripes. Each file is divided with a probability of a half."""

@@ -78,14 +78,16 @@ class Harness(unittest.TestCase):
         self.fails("SIGABRT", use)
 
     def test_a_report_of_the_command_line_fails_it(self):
-        with self.assertRaises(AssertionError), remora.scratch() as directory:
+        with self.assertRaises(remora.Defect), remora.scratch() as directory:
             program = os.path.join(directory, "program")
             with open(program, "w") as f:
                 f.write("#!/bin/sh\necho 'WARNING: ThreadSanitizer: data race' >&2\nexit 66\n")
             os.chmod(program, 0o700)
             kept, remora.REMORA = remora.REMORA, program
             try:
-                remora.run("ls", "v")
+                # A later attempt would succeed, but `wait_for` must not get that far.
+                attempts = iter([lambda: remora.run("ls", "v"), lambda: True])
+                remora.wait_for("an attempt succeeds", lambda: next(attempts)())
             finally:
                 remora.REMORA = kept
 

@@ -57,6 +57,9 @@ class Group:
     def metric(self, node, name):
         return metrics.parse(metrics.get(self.ports[node])[1])["remora_" + name]
 
+    def timeouts(self):
+        return sum(self.metric(node, "group_timeouts_total") for node in self.members)
+
     def read(self, node, samples):
         with node.api() as api:
             view = api.view("v", read_only=True)

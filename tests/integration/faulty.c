@@ -5,18 +5,28 @@
  *   closed    its port is announced, and refuses everybody; connections are one-way, so no call gets around that
  *   corrupt   one piece in four is changed on its way out
  *
+ * Other values force a race:
+ *
+ *   no-pause       a shared mount never commits a file because its writer pauses, however long the machine stalls
+ *   purge-commit   the node stalls at REMORA_STALL between the plan of a purge and its commit
+ *   purge-barrier  a purge waits at its barrier for as long as the file REMORA_STALL exists
+ *
  * If REMORA_FULL_SAMPLES is a number, the disk appears full in so many of the node's first measurements.
  *
  * If REMORA_STALL names a FIFO, a write of STALLED_BYTES to a draft lasts until a writer has opened and closed that FIFO.
  * A write of one byte more waits before it changes the draft. */
 #include "backends/store/store.h"
 #include "backends/transport/bulk.h"
+#include "gossip/purge.h"
+#include "replica/error.h"
 #include "replica/space.h"
+#include "replica/writes.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #define PIECES_WHOLE  3 /* between two that are changed */
 #define STALLED_BYTES 1234
@@ -134,4 +144,35 @@ void __wrap_node_store_sample(const struct node_store *store, struct replica_spa
     __real_node_store_sample(store, space);
     if (full_samples != NULL && atomic_fetch_add(&samples, 1) < strtoul(full_samples, NULL, 10))
         space->available = 0;
+}
+
+bool __real_replica_writes_is_due(const struct replica_writes *writes, struct replica_writes_age age);
+
+bool __wrap_replica_writes_is_due(const struct replica_writes *writes, struct replica_writes_age age)
+{
+    if (is("no-pause"))
+        age = (struct replica_writes_age){0};
+    return __real_replica_writes_is_due(writes, age);
+}
+
+struct api_call;
+void __real_api_tree_commit(struct api_call *call);
+
+void __wrap_api_tree_commit(struct api_call *call)
+{
+    stall_if(is("purge-commit"));
+    __real_api_tree_commit(call);
+}
+
+int __real_gossip_purge_poll_barrier(const struct gossip_peer *peer, const struct replica_id *volume,
+                                     const struct replica_id *id, struct gossip_survey **survey);
+
+int __wrap_gossip_purge_poll_barrier(const struct gossip_peer *peer, const struct replica_id *volume,
+                                     const struct replica_id *id, struct gossip_survey **survey)
+{
+    const char *path = getenv("REMORA_STALL");
+
+    if (is("purge-barrier") && path != NULL && access(path, F_OK) == 0)
+        return REPLICA_E_AGAIN;
+    return __real_gossip_purge_poll_barrier(peer, volume, id, survey);
 }

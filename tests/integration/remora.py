@@ -23,6 +23,7 @@ from typing import Any
 import msgpack
 
 REMORA = os.environ.get("REMORA", "remora")
+FAULTY = os.environ.get("REMORA_FAULTY", os.path.join(os.path.dirname(REMORA), "../tests/remora-faulty"))  # faulty.c
 # `sh tests/run.sh full`: the sizes that the project promises, else smaller ones of the same shape; and the machine has nothing else to do
 LONG = os.environ.get("REMORA_TEST_LONG") == "1"
 SLOW = int(os.environ.get("REMORA_TEST_SLOW", "1"))  # how much slower than a plain build the program is (sanitizers)

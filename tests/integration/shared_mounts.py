@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 from mountd import OPEN_FUSE, USER, as_user, install_programs
 from mounting import mounted
-from remora import READY_S, Cluster, Node, free_ports, scratch
+from remora import FAULTY, READY_S, Cluster, Node, free_ports, scratch
 
 AT_FDCWD, RENAME_NOREPLACE, RENAME_EXCHANGE = -100, 1, 2
 CACHE_TIME = os.environ.get("REMORA_TEST_CACHE_TIME")
@@ -63,11 +63,17 @@ class SharedMounts(unittest.TestCase):
     NODE_OPTIONS = ()
     MOUNT_OPTIONS = ()
     VOTERS = 3  # The other nodes are caches.
+    CACHE_FAULT = None  # as faulty.c names it
 
     @classmethod
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(cls.VOTERS, arguments=cls.NODE_OPTIONS))
-        for cache in [cls.cluster.add(f"n{i + 1}", *cls.NODE_OPTIONS).start() for i in range(cls.VOTERS, 3)]:
+        caches = [cls.cluster.add(f"n{i + 1}", *cls.NODE_OPTIONS) for i in range(cls.VOTERS, 3)]
+        for cache in caches:
+            if cls.CACHE_FAULT:
+                cache.program, cache.environment = FAULTY, {"REMORA_FAULT": cls.CACHE_FAULT}
+            cache.start()
+        for cache in caches:
             cache.wait_cluster()
 
     def setUp(self):

@@ -225,6 +225,7 @@ class Conflicts(SharedMounts):
     """The writes in self.b cannot be merged."""
 
     VOTERS = 1
+    CACHE_FAULT = "no-pause"  # A pause would commit the truncation before the writes that it is to conflict with.
 
     def rewrite_in_conflict(self, path: str, size: int) -> int:
         """Returns a descriptor in self.b whose truncation cannot be merged with what self.a has committed since."""
@@ -234,10 +235,6 @@ class Conflicts(SharedMounts):
         os.ftruncate(ours, size)
         os.fsync(theirs)
         return ours
-
-    def skip_if_merged(self, path: str) -> None:
-        if b"." not in read(f"{self.b}/{path}"):
-            self.skipTest("the machine has stalled, so a pause has committed the file")
 
     def test_writes_that_cannot_be_merged_are_kept_and_fail_each_sync_and_close(self) -> None:
         os.mkdir(f"{self.a}/d")
@@ -249,7 +246,6 @@ class Conflicts(SharedMounts):
             os.pwrite(ours, data, 1)
             errors = [errno_of(os.fsync, ours), errno_of(os.pwrite, ours, b"C", 0), errno_of(os.fsync, ours), errno_of(os.close, ours)]
 
-            self.skip_if_merged(path)
             self.assertEqual((errors, read(f"{self.b}/{path}")), ([errno.EIO] * 4, b"AAA."))
             (kept,) = glob.glob(f"{self.c}/lost+found-*/{path}")
             directory = os.path.relpath(kept, self.c).split("/")[0]
@@ -268,7 +264,6 @@ class Conflicts(SharedMounts):
             mapping[:] = b"BB"
             result = self.cluster[2].cli("commit", self.b, check=None)
 
-        self.skip_if_merged("f")
         self.assertNotEqual(result.returncode, 0)
         self.assertEqual(self.kept("f"), [b"BB"])
         self.cluster[2].cli("commit", self.b)
@@ -287,7 +282,6 @@ class Conflicts(SharedMounts):
                 mapping[0:1] = b"B"
                 os.fsync(theirs)
                 errno_of(os.stat, f"{self.b}/{path}")
-                self.skip_if_merged(path)
 
                 for stored in b"BC", b"BCD":
                     mapping[1:len(stored)] = stored[1:]
@@ -300,7 +294,6 @@ class Conflicts(SharedMounts):
         ours = self.rewrite_in_conflict("f", 2)
         self.addCleanup(errno_of, os.close, ours)
         errno_of(os.fsync, ours)
-        self.skip_if_merged("f")
         (directory,) = glob.glob(f"{self.b}/lost+found-*")
         shutil.rmtree(directory)
 

@@ -73,48 +73,51 @@ class InCluster(unittest.TestCase):
         cluster[3].program = PREVIOUS
         self.race(cluster)
 
+    @staticmethod
+    def stall_purges(node, fault):
+        """Returns the path at which the node stalls (faulty.c)."""
+        stall = f"{node.directory}/stall"
+        node.program = remora.FAULTY
+        node.environment = {"REMORA_FAULT": fault, "REMORA_STALL": stall}
+        os.mkfifo(stall)
+        return stall
+
     def test_a_write_that_loses_against_the_deletion_of_a_copy_is_reported(self):
-        with remora.Cluster(1) as cluster, cluster[1].api() as api, concurrent.futures.ThreadPoolExecutor(1) as pool:
-            node = cluster[1]
-            node.cli("volume", "create", "v")
-            view = api.view("v")
-            for attempt in range(50):  # A write must fall between the purge's plan and its commit.
-                secret, copies, written = os.urandom(5000), [f"{attempt}/{i}" for i in range(200)], set()
-                for path in *copies, f"secret{attempt}":
-                    api.write(view, path, secret)
-                api.commit(view)
-                purge = pool.submit(node.cli, "purge", "v", f"secret{attempt}", "--force", "--no-wait", "--json")
-                while copies and not purge.done():
-                    path = copies.pop()
-                    api.write(view, path, b"new")
-                    written |= {path} - set(api.commit(view)["lost"])
-                reported = {one["path"] for one in json.loads(purge.result().stdout)["lost"]}
-                api.reload(view)
-                for path in written - reported:
-                    self.assertEqual(api.read(view, path), b"new")
-                if reported:
-                    self.assertIn(b"was written while the purge", purge.result().stderr)
-                    return
-            self.skipTest("no write has raced with a purge")
+        cluster = remora.Cluster(3)
+        stall = self.stall_purges(cluster[1], "purge-commit")
+        with cluster, cluster[2].api() as api, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            cluster[2].cli("volume", "create", "v")
+            view, secret = api.view("v"), os.urandom(5000)
+            for path in "secret", "written", "untouched":
+                api.write(view, path, secret)
+            api.commit(view)
+
+            purge = pool.submit(cluster[1].cli, "purge", "v", "secret", "--force", "--no-wait", "--json")
+            with open(stall, "wb"):  # The purge has planned to delete both copies.
+                os.unlink(stall)
+                api.write(view, "written", b"new")
+                self.assertEqual(api.commit(view)["lost"], [])
+
+            self.assertEqual([one["path"] for one in json.loads(purge.result().stdout)["lost"]], ["written"])
+            self.assertIn(b"was written while the purge", purge.result().stderr)
 
     def test_a_file_that_is_copied_to_the_path_during_the_purge_needs_force(self):
         cluster = remora.Cluster(3)
+        stall = self.stall_purges(cluster[1], "purge-barrier")
         with cluster, concurrent.futures.ThreadPoolExecutor(1) as pool, cluster[1].api() as api:
             voter = cluster[1]
             voter.cli("volume", "create", "v")
             template = put(voter, "/template", 5000)
             put(voter, "/secret", 5000)
-            cluster[3].pause()  # It holds the barrier until it counts as offline.
             purge = pool.submit(voter.cli, "purge", "v", "/secret", "--no-wait", "--json", check=None)
             remora.wait_for("the purge is committed", lambda: "purge_committed" in voter.tail())
             view = api.view("v")
             api.write(view, "secret", template)
             api.commit(view)
-            cluster[3].resume()
+            os.unlink(stall)
+
             shared = [(one["path"], one["stays"]) for one in json.loads(purge.result().stdout)["shared"]]
             self.assertEqual(voter.cli("cat", "v", "/template").stdout, template)
-            if not shared:
-                self.skipTest("the purge has ended before the write")
             self.assertEqual((shared, purge.result().returncode), ([("template", True)], 4))
 
     def race(self, cluster):

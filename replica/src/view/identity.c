@@ -130,12 +130,10 @@ int replica_identity_stamp(struct replica_view *view, struct replica_path path, 
 {
     const struct replica_target_name name = view_name_of(path);
     const struct replica_map map = view_volume_map(view);
-    const uint64_t generation = view->generation;
     struct replica_version version = {0};
     struct view_record record = {0};
-    view->generation = view->frozen.low - 1;
-    int rv = view->own_n == 0 ? REPLICA_E_NOTFOUND : view_record_find(view, &name, &record);
-    view->generation = generation;
+    int rv = view->own_n == 0 ? REPLICA_E_NOTFOUND
+                              : view_record_find_at(view, &name, view->frozen.low - 1, &record);
     version.tombstone = record.tombstone;
     if (rv == 0)
         rv = view_own_stamp(view, record.generation, &version.stamp);

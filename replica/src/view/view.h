@@ -332,7 +332,10 @@ int view_record_newest(const struct replica_view *view, const struct map_key *ov
 /* The newest overlay record that counts, or a derived one. Errors: NOTFOUND. */
 int view_record_find(struct replica_view *view, const struct replica_target_name *name,
                      struct view_record *ret_record);
-/* The same as a version; a tombstone is one, too. */
+/* The same as it was at the end of the generation `high`. */
+int view_record_find_at(struct replica_view *view, const struct replica_target_name *name, uint64_t high,
+                        struct view_record *ret_record);
+/* view_record_find as a version; a tombstone is one, too. */
 int view_record_show(struct replica_view *view, const struct replica_target_name *name,
                      struct replica_version *ret_version);
 /* Overlay, else snapshot, as merged. Errors: NOTFOUND (also for a tombstone, which ret_version then
@@ -347,6 +350,9 @@ bool view_settle_includes(const struct replica_view *view, uint64_t generation);
  * asked: what is put into a new directory costs half then, and a quarter in a large volume. False also when
  * that is not known. */
 bool view_lookup_is_fresh(struct replica_view *view, struct replica_path full);
+/* Sets up a view that reads as this one did at the end of the generation `high`. It needs no closing, and is valid until
+ * this one changes. */
+void view_lookup_past(struct replica_view *view, uint64_t high, struct replica_view *ret_past);
 /* Whether anything is drafted or not yet covered, so that the snapshot is not all. */
 bool view_has_overlay(const struct replica_view *view);
 /* How many names the object has, overlay and snapshot together. */
@@ -420,6 +426,8 @@ int view_record_set_base(struct replica_view *view, const struct replica_target_
 char *view_graft_copy_path(struct replica_path path);
 /* The newest graft that decides what is in a directory (whole); NULL: none. */
 struct view_graft *view_graft_over(struct replica_view *view, struct replica_path dir);
+/* The same as it was at the end of the generation `high`. */
+struct view_graft *view_graft_over_at(struct replica_view *view, struct replica_path dir, uint64_t high);
 /* The first of these generations; dir: that decides what is in it, or NULL. */
 struct view_graft *view_graft_first(struct replica_view *view, uint64_t low, uint64_t high,
                                     const struct replica_path *dir);

@@ -79,17 +79,18 @@ static int add_file(struct aside_files *files, struct replica_path path, struct 
 }
 
 /* The record counts, because a newer snapshot may show a directory at its path. */
-static int collect_path(struct aside_files *files, const struct replica_target_name *name)
+static int collect_path(struct aside_files *files, struct replica_view *view,
+                        const struct replica_target_name *name)
 {
-    const struct replica_path sub = files->view->info.options.sub;
+    const struct replica_path sub = view->info.options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
     struct replica_version version = {0};
     if (!replica_path_is_below(name->path, sub))
         return 0;
     const struct replica_path path = {name->path.text + skipped, name->path.size - skipped};
-    int rv = view_record_show(files->view, name, &version);
+    int rv = view_record_show(view, name, &version);
     if (rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_LINK)
-        rv = replica_view_lookup(files->view, path, &version);
+        rv = replica_view_lookup(view, path, &version);
     if (rv == 0)
         return add_file(files, path, &version);
     replica_version_close(&version);
@@ -97,7 +98,8 @@ static int collect_path(struct aside_files *files, const struct replica_target_n
 }
 
 /* A merge can leave a write with only the record of its link object. */
-static int collect_object(struct aside_files *files, const struct replica_target_name *name)
+static int collect_object(struct aside_files *files, struct replica_view *view,
+                          const struct replica_target_name *name)
 {
     struct replica_version version = {0};
     char text[REPLICA_PATH_MAX + 1];
@@ -105,9 +107,9 @@ static int collect_object(struct aside_files *files, const struct replica_target
     REPLICA_LIST_EACH (struct aside_file, known, &files->list, link)
         if (replica_id_equal(&known->version.object, &name->object))
             return 0;
-    int rv = replica_view_links_find(files->view, &name->object, text, &path);
+    int rv = replica_view_links_find(view, &name->object, text, &path);
     if (rv == 0 || rv == REPLICA_E_NOTFOUND)
-        rv = view_record_show(files->view, name, &version);
+        rv = view_record_show(view, name, &version);
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
     version.object = name->object;
@@ -115,20 +117,17 @@ static int collect_object(struct aside_files *files, const struct replica_target
 }
 
 /* A record stays at its path when its directory is moved whole. */
-static int collect_moved_path(struct aside_files *files, uint64_t generation, char text[REPLICA_PATH_MAX + 1],
-                              struct replica_target_name *name)
+static int collect_moved_path(struct aside_files *files, struct replica_view *view, uint64_t generation,
+                              char text[REPLICA_PATH_MAX + 1], struct replica_target_name *name)
 {
-    const struct replica_view *view = files->view;
-
     for (size_t i = 0; i < view->grafts_n && !REPLICA_MUTANT(LEFTOVER_DROP_GRAFTED); i++)
         if (view->grafts[i]->before >= generation && view->grafts[i]->generation <= view->generation)
             (void)view_graft_follow(view->grafts[i], text, &name->path);
-    return collect_path(files, name);
+    return collect_path(files, view, name);
 }
 
-static int collect_targets(struct aside_files *files, enum replica_target target)
+static int collect_targets(struct aside_files *files, struct replica_view *view, enum replica_target target)
 {
-    const struct replica_view *view = files->view;
     struct map_key first;
 
     view_index_generation_key(view, view->dirty_low, &first);
@@ -143,9 +142,9 @@ static int collect_targets(struct aside_files *files, enum replica_target target
             continue;
 
         if (target == REPLICA_TARGET_PATH)
-            scan.rv = collect_moved_path(files, generation, text, &name);
+            scan.rv = collect_moved_path(files, view, generation, text, &name);
         else
-            scan.rv = collect_object(files, &name);
+            scan.rv = collect_object(files, view, &name);
     }
     return replica_scan_end(&scan);
 }
@@ -153,19 +152,13 @@ static int collect_targets(struct aside_files *files, enum replica_target target
 /* The view is read as it was at the end of that generation. */
 static int collect_up_to(struct aside_files *files, uint64_t high)
 {
-    struct replica_view *view = files->view;
-    const uint64_t generation = view->generation;
+    struct replica_view past;
+    view_lookup_past(files->view, replica_min(high, files->view->generation), &past);
 
-    view_lookup_forget_all(view);
-    view->generation = replica_min(high, generation);
-
-    int rv = collect_targets(files, REPLICA_TARGET_PATH);
-    if (rv == 0 && !REPLICA_MUTANT(LOCK_DROP_LINKED_WRITE))
-        rv = collect_targets(files, REPLICA_TARGET_OBJECT);
-
-    view->generation = generation;
-    view_lookup_forget_all(view);
-    return rv;
+    const int rv = collect_targets(files, &past, REPLICA_TARGET_PATH);
+    if (rv != 0 || REPLICA_MUTANT(LOCK_DROP_LINKED_WRITE))
+        return rv;
+    return collect_targets(files, &past, REPLICA_TARGET_OBJECT);
 }
 
 static int put_file(struct replica_view *view, struct replica_path directory, struct replica_path below,

@@ -119,14 +119,9 @@ static int resolve_base(const struct replica_view *view, const struct view_recor
 static int build_on_parts(struct replica_view *view, const struct replica_target_name *name,
                           struct replica_stamp *base)
 {
-    const uint64_t generation = view->generation;
     struct replica_stamp stamp = {.hlc = 0};
-    struct view_record part;
-    int rv;
-    view_record_init(&part);
-    view->generation = view->frozen.low - 1;
-    rv = view_record_find(view, name, &part);
-    view->generation = generation;
+    struct view_record part = {0};
+    int rv = view_record_find_at(view, name, view->frozen.low - 1, &part);
     if (rv == 0 && !part.tombstone && part.generation >= view->parts_low)
         rv = view_own_stamp(view, part.generation, &stamp);
     view_record_close(&part);
@@ -138,7 +133,6 @@ static int build_on_parts(struct replica_view *view, const struct replica_target
 int view_commit_base(struct replica_view *view, const struct replica_target_name *name,
                      const struct view_record *record, struct replica_stamp *ret_base)
 {
-    const uint64_t generation = view->generation;
     struct view_record older;
     int rv = 0;
     view_record_init(&older);
@@ -146,14 +140,13 @@ int view_commit_base(struct replica_view *view, const struct replica_target_name
     older.base_generation = record->base_generation;
     /* Down through changes that were thawed, to one that others know of */
     while (rv == 0 && (rv = resolve_base(view, &older, ret_base)) == REPLICA_E_AGAIN) {
-        view->generation = older.base_generation;
-        rv = view_record_find(view, name, &older);
+        const uint64_t high = older.base_generation;
+        rv = view_record_find_at(view, name, high, &older);
         if (rv == 0 && older.derived)
             rv = view_graft_derived_base(view, name, older.generation, &older);
-        if (rv == 0 && older.base_generation >= view->generation)
+        if (rv == 0 && older.base_generation >= high)
             rv = REPLICA_E_CORRUPT;
     }
-    view->generation = generation;
     view_record_close(&older);
     if (rv == REPLICA_E_NOTFOUND)
         memset(ret_base, 0, sizeof *ret_base);

@@ -82,10 +82,15 @@ bool view_graft_reaches(const struct view_graft *graft, struct replica_path dir)
 
 struct view_graft *view_graft_over(struct replica_view *view, struct replica_path dir)
 {
+    return view_graft_over_at(view, dir, view->generation);
+}
+
+struct view_graft *view_graft_over_at(struct replica_view *view, struct replica_path dir, uint64_t high)
+{
     const struct replica_view *now = present(view);
     for (size_t i = now->grafts_n; i > 0; i--) {
         struct view_graft *graft = now->grafts[i - 1];
-        if (graft->generation > view->floor && graft->generation <= view->generation && decides(graft, dir))
+        if (graft->generation > view->floor && graft->generation <= high && decides(graft, dir))
             return graft;
     }
     return NULL;
@@ -142,7 +147,6 @@ int view_graft_past(struct replica_view *view, struct view_graft *graft, struct 
         }
         graft->past = past;
     }
-    assert(graft->past->generation == graft->before); /* find_base_before puts it back */
     *ret_past = graft->past;
     return 0;
 }
@@ -202,7 +206,7 @@ int view_graft_get(struct replica_view *view, struct view_graft *graft, struct r
     return rv;
 }
 
-/* What was there before the commit that the graft is part of. The view of the past is made older for it. */
+/* What was there before the commit that the graft is part of. */
 static int find_base_before(struct replica_view *view, struct view_graft *graft, uint64_t low,
                             const struct replica_target_name *name, struct view_record *record)
 {
@@ -214,9 +218,7 @@ static int find_base_before(struct replica_view *view, struct view_graft *graft,
     if (rv != 0)
         return rv;
     view_record_init(&beneath);
-    past->generation = low - 1;
-    rv = view_record_find(past, name, &beneath);
-    past->generation = graft->before;
+    rv = view_record_find_at(past, name, low - 1, &beneath);
     if (rv == 0)
         rv = view_record_set_base(view, name, view->generation, &beneath, record);
     view_record_close(&beneath);

@@ -11,6 +11,17 @@ bool view_has_overlay(const struct replica_view *view)
     return view->info.dirty > 0 || view->own_n > 0 || view->info.commit != REPLICA_COMMIT_NONE;
 }
 
+void view_lookup_past(struct replica_view *view, uint64_t high, struct replica_view *ret_past)
+{
+    assert(view->now == NULL);
+    assert(high <= view->generation);
+
+    *ret_past = *view;
+    ret_past->now = view;
+    ret_past->generation = high;
+    view_lookup_forget_all(ret_past);
+}
+
 bool view_lookup_is_fresh(struct replica_view *view, struct replica_path full)
 {
     struct replica_map map = view_map(view);

@@ -136,20 +136,19 @@ static int find_at_origin(struct replica_view *view, const struct view_origin *o
                           struct replica_version *version)
 {
     const struct replica_target_name name = view_name_of(origin->path);
-    const uint64_t generation = view->generation;
     struct view_origin_copy committed;
+    struct replica_view past;
     bool is_overlaid;
 
     if (origin->path.size == 0 || origin->hlc == 0)
         return REPLICA_E_NOTFOUND;
 
-    view->generation = view->dirty_low - 1;
-    int rv = view_origin_of_move(view, origin->path, &committed);
+    view_lookup_past(view, view->dirty_low - 1, &past);
+    int rv = view_origin_of_move(&past, origin->path, &committed);
     if (rv == 0 && committed.origin.hlc != origin->hlc)
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0)
-        rv = view_record_merged(view, &name, version, &is_overlaid);
-    view->generation = generation;
+        rv = view_record_merged(&past, &name, version, &is_overlaid);
     return rv;
 }
 

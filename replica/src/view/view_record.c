@@ -205,17 +205,23 @@ int view_record_newest(const struct replica_view *view, const struct map_key *ov
 int view_record_find(struct replica_view *view, const struct replica_target_name *name,
                      struct view_record *ret_record)
 {
+    return view_record_find_at(view, name, view->generation, ret_record);
+}
+
+int view_record_find_at(struct replica_view *view, const struct replica_target_name *name, uint64_t high,
+                        struct view_record *ret_record)
+{
     struct view_graft *graft = NULL;
     struct replica_path dir, last;
     struct map_key overlay;
     int rv;
     if (name->target == REPLICA_TARGET_PATH && name->path.size > 0) {
         replica_path_split(name->path, &dir, &last);
-        graft = view_graft_over(view, dir);
+        graft = view_graft_over_at(view, dir, high);
     }
     view_record_key(view, name, &overlay);
-    rv = view_record_newest(view, &overlay, graft != NULL ? graft->generation - 1 : view->floor,
-                            view->generation, ret_record);
+    rv = view_record_newest(view, &overlay, graft != NULL ? graft->generation - 1 : view->floor, high,
+                            ret_record);
     return rv == REPLICA_E_NOTFOUND && graft != NULL ? view_graft_get(view, graft, name->path, ret_record)
                                                      : rv;
 }

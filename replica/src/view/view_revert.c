@@ -166,13 +166,12 @@ int view_revert_check(struct replica_view *view, struct replica_path path)
 static int has_committed_object(struct replica_view *view, const struct replica_target_name *object,
                                 bool *ret_has)
 {
-    const uint64_t generation = view->generation;
     struct replica_version version = {0};
+    struct replica_view past;
     bool is_overlaid;
 
-    view->generation = view->dirty_low - 1;
-    const int rv = view_record_merged(view, object, &version, &is_overlaid);
-    view->generation = generation;
+    view_lookup_past(view, view->dirty_low - 1, &past);
+    const int rv = view_record_merged(&past, object, &version, &is_overlaid);
     replica_version_close(&version);
 
     *ret_has = rv == 0;

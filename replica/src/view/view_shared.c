@@ -118,12 +118,8 @@ static int find_names(struct replica_view *view, struct replica_path path, struc
 static int has_record(struct replica_view *view, const struct replica_target_name *name, uint64_t low,
                       uint64_t high, bool *ret_has)
 {
-    const uint64_t generation = view->generation;
-    struct view_record record;
-    view_record_init(&record);
-    view->generation = high;
-    const int rv = view_record_find(view, name, &record);
-    view->generation = generation;
+    struct view_record record = {0};
+    const int rv = view_record_find_at(view, name, high, &record);
     *ret_has = rv == 0 && record.generation >= low;
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -182,13 +178,10 @@ int replica_view_shared_each_dirty(struct replica_view *view, enum replica_targe
 int replica_view_shared_lookup_committed(struct replica_view *view, struct replica_path path,
                                          struct replica_version *ret_version)
 {
-    const uint64_t generation = view->generation;
-    view_lookup_forget_all(view);
-    view->generation = first_uncommitted(view) - 1;
-    const int rv = replica_view_lookup(view, path, ret_version);
-    view->generation = generation;
-    view_lookup_forget_all(view);
-    return rv;
+    struct replica_view past;
+
+    view_lookup_past(view, first_uncommitted(view) - 1, &past);
+    return replica_view_lookup(&past, path, ret_version);
 }
 
 int replica_view_shared_revert(struct replica_view *view, struct replica_path path,

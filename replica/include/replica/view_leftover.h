@@ -17,11 +17,10 @@
 #include "replica/view_aside.h"
 
 struct replica_view_leftover {
-    uint64_t generation;  /* the newest one with leftovers; 0: the view is not marked */
     uint64_t snapshot;    /* the last one that their writer has seen */
     uint64_t lost_n;      /* files that were dropped from them, because a part of their data exists nowhere */
-    bool has_last_commit; /* The next commit that is requested still counts as the writer's own … */
-    uint64_t inherited; /* … except for the generations up to this one, which that writer had inherited. */
+    bool
+        has_last_commit; /* The next commit that is requested counts as the writer's own, except for what it had inherited. */
     struct replica_id commit; /* their last automatic commit */
     uint64_t seen_hlc; /* of the newest removal that their writer had seen at the paths of that commit */
     /* The last leftovers that were set aside since the view was loaded */
@@ -46,6 +45,8 @@ void replica_view_leftover_clear(struct replica_view *view, struct replica_kv_ba
 
 /* view may be NULL. */
 bool replica_view_leftover_exists(const struct replica_view *view);
+/* The newest generation with leftovers; 0: the view is not marked. */
+uint64_t replica_view_leftover_generation(const struct replica_view *view);
 /* Whether the leftovers lack a file, or are a rank's share of a failed group commit. They are then never published at their
  * paths. */
 bool replica_view_leftover_is_incomplete(const struct replica_view *view);

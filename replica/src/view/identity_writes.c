@@ -97,7 +97,7 @@ static int read_write(struct view_change *change, uint64_t generation)
 {
     struct map_key overlay;
     uint64_t oldest = 0;
-    if (generation >= change->view->dirty_low) {
+    if (generation >= change->view->generations.dirty_low) {
         const int rv = view_select_read_change(change, &oldest);
         return rv != 0 || (oldest == generation && view_select_may_stay(change)) ? rv : REPLICA_E_NOTFOUND;
     }
@@ -135,7 +135,8 @@ static int add_write(struct replica_identity_trace *trace, const struct replica_
         return REPLICA_E_NOMEM;
     write->change = (struct view_change){.view = trace->view, .log = log};
     const int rv = plan_write(trace, scan, write);
-    const bool is_busy = trace->view->info.commit != REPLICA_COMMIT_NONE || trace->view->selected != 0;
+    const bool is_busy =
+        trace->view->info.commit != REPLICA_COMMIT_NONE || trace->view->generations.selected != 0;
     if ((rv != 0 && rv != REPLICA_E_STALE) || (is_busy && REPLICA_MUTANT(IDENTITY_PASS_FROZEN))) {
         free_write(write);
         return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_STALE ? 0 : rv;
@@ -154,7 +155,7 @@ static int put_write(const struct replica_identity_trace *trace, struct moved_wr
     struct view_origin *origin = &change->newest.origin;
     struct view_record other = {0};
     const int rv = view_record_find(trace->view, &write->to, &other);
-    write->is_gone = rv == 0 && other.generation >= trace->view->dirty_low;
+    write->is_gone = rv == 0 && other.generation >= trace->view->generations.dirty_low;
     view_record_close(&other);
     if (write->is_gone || (rv != 0 && rv != REPLICA_E_NOTFOUND))
         return rv;
@@ -172,7 +173,7 @@ int replica_identity_writes_move(struct replica_identity_trace *trace, struct re
     if ((view->info.dirty == 0 && !has_commit) || (trace->from == trace->to && !trace->is_blind) ||
         REPLICA_MUTANT(IDENTITY_LEAVE_WRITES))
         return 0;
-    view_index_generation_key(view, has_commit ? view->frozen.low : view->dirty_low, &first);
+    view_index_generation_key(view, has_commit ? view->frozen.low : view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan))
         scan.rv = add_write(trace, &scan, log);

@@ -115,8 +115,9 @@ static bool is_newest_at(struct replica_view *view, uint64_t draft, struct repli
     struct map_key key;
 
     view_record_key(view, &name, &key);
-    const bool is_newest = view_record_newest(view, &key, view->floor, view->generation, &record) == 0 &&
-                           view_trace_draft(&record) == draft;
+    const bool is_newest =
+        view_record_newest(view, &key, view->generations.floor, view->generations.newest, &record) == 0 &&
+        view_trace_draft(&record) == draft;
     view_record_close(&record);
     return is_newest;
 }

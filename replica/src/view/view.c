@@ -69,16 +69,16 @@ static void code_view(struct replica_codec *c, struct replica_view *view)
     replica_codec_uint(c, &options->snapshot, UINT64_MAX);
     replica_codec_vector(c, &options->vector);
     replica_codec_text(c, options->label, sizeof options->label);
-    replica_codec_uint(c, &view->generation, UINT64_MAX);
-    replica_codec_uint(c, &view->dirty_low, UINT64_MAX);
-    replica_codec_uint(c, &view->floor, UINT64_MAX);
+    replica_codec_uint(c, &view->generations.newest, UINT64_MAX);
+    replica_codec_uint(c, &view->generations.dirty_low, UINT64_MAX);
+    replica_codec_uint(c, &view->generations.floor, UINT64_MAX);
     replica_codec_bool(c, &view->sweeping);
     replica_codec_uint(c, &view->info.commit, REPLICA_COMMIT_JOINED);
     view_own_code(c, &view->frozen);
     view_own_code(c, &view->last);
     REPLICA_CODEC_EACH_OF (c, i, own_n, VIEW_OWN_MAX, VIEW_COMMIT_ITEMS)
         view_own_code(c, &view->own[i]);
-    replica_codec_uint(c, &view->stage, UINT64_MAX);
+    replica_codec_uint(c, &view->generations.stage, UINT64_MAX);
     if (replica_codec_has_more(c, true))
         code_later_fields(c, view);
     replica_codec_end_exact(c);
@@ -116,7 +116,7 @@ int view_read(struct replica_view *view, const uint8_t *data, size_t n)
     view->requested_sub_n = 0;
     if (REPLICA_DECODE(data, n, code_view, view) != 0)
         return REPLICA_E_CORRUPT;
-    view->info.generation = view->generation;
+    view->info.generation = view->generations.newest;
     attach_layer(view);
     view_refresh_own(view);
     return 0;
@@ -129,14 +129,14 @@ static int count_dirty(struct replica_view *view)
     const bool committing = view->info.commit != REPLICA_COMMIT_NONE;
     struct map_key first;
     assert(view->info.dirty == 0); /* once */
-    view_index_generation_key(view, committing ? view->frozen.low : view->dirty_low, &first);
+    view_index_generation_key(view, committing ? view->frozen.low : view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan)) {
         const uint64_t generation = replica_u64_decode(scan.rest);
-        if (generation == view->stage)
+        if (generation == view->generations.stage)
             continue;
         view->info.committing += view_record_is_frozen(view, generation);
-        view->info.dirty += generation >= view->dirty_low;
+        view->info.dirty += generation >= view->generations.dirty_low;
     }
     return replica_scan_end(&scan);
 }
@@ -205,7 +205,8 @@ static int load(struct replica_views *views)
         if (rv == 0)
             rv = view_forgotten_load(views->items[i]);
         if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE)
-            views->items[i]->bases.unknown_generation = views->items[i]->generation;
+            view_generation_set_last(views->items[i], VIEW_UNKNOWN_BASIS,
+                                     views->items[i]->generations.newest);
         if (views->items[i]->parts_low == PARTS_UNKNOWN) /* what is dirty may build on any own commit */
             views->items[i]->parts_low = views->items[i]->own_n > 0 && views->items[i]->info.dirty > 0
                                              ? views->items[i]->own[0].low
@@ -285,7 +286,7 @@ int replica_view_open(struct replica_views *views, const struct replica_view_opt
     if (options->sub.size > 0)
         memcpy(view->sub, options->sub.text, options->sub.size);
     view->info.options.sub.text = view->sub;
-    view->info.generation = view->generation = view->dirty_low = 1;
+    view_generation_init(view);
     attach_layer(view);
     insert(views, view);
     view_save(view, log);
@@ -309,13 +310,11 @@ static int sweep(struct replica_view *view, uint64_t high, size_t max, struct re
 /* Hides all records of the overlay, and saves the view. A sweep then deletes them. */
 static void drop_overlay(struct replica_view *view, struct replica_kv_batch *log)
 {
-    view->floor = view->generation++;
-    view->dirty_low = view->info.generation = view->generation;
+    view_generation_drop_all(view);
     view->info.dirty = 0;
     view->own_n = 0;
     free(view->move);
     view->move = NULL;
-    view->stage = view->selected = 0;
     view_shared_end_tentative(view, false);
     view->swept.size = 0; /* what was staged may lie before it */
     view_graft_record_forget(view, UINT64_MAX, log);
@@ -373,7 +372,7 @@ int replica_view_discard_scratch(struct replica_view *view, size_t max, struct r
         return REPLICA_E_AGAIN;
     }
 
-    const int rv = sweep(view, view->floor, max, log, &has_more);
+    const int rv = sweep(view, view->generations.floor, max, log, &has_more);
     if (rv != 0)
         return rv;
     if (has_more)
@@ -434,8 +433,11 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
 {
     bool left = false;
     int rv = 0;
-    if (view_own_cover(view->own, &view->own_n, &view->floor, covers, context))
+    uint64_t floor = view->generations.floor;
+    if (view_own_cover(view->own, &view->own_n, &floor, covers, context)) {
+        view_generation_set_floor(view, floor);
         view->sweeping = true;
+    }
     if (view->move != NULL && view->info.options.snapshot != snapshot)
         view->move->stale = true; /* what came into directories that were passed already moves, too */
     if (view->info.options.snapshot != snapshot) {
@@ -450,7 +452,7 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
     view_snapshot_reloaded(view);
     if (view->sweeping)
         rv = sweep(view, view_graft_record_floor(view), max, log, &left);
-    view->sweeping = left || view_graft_record_floor(view) < view->floor;
+    view->sweeping = left || view_graft_record_floor(view) < view->generations.floor;
     view_refresh_own(view);
     view_save(view, log);
     return rv != 0 ? rv : left ? REPLICA_E_AGAIN : 0;
@@ -519,7 +521,7 @@ uint64_t replica_view_table_oldest_seq(const struct replica_views *views, const 
  * before what is dirty. */
 static bool is_committed(const struct replica_view *view, uint64_t generation)
 {
-    return generation < view->dirty_low && generation != view->stage &&
+    return generation < view->generations.dirty_low && generation != view->generations.stage &&
            !view_record_is_frozen(view, generation);
 }
 

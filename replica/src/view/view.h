@@ -30,6 +30,7 @@
 #include "replica/view_shown.h"
 #include "replica/view_snapshot.h"
 #include "replica/view_unfinished.h"
+#include "view/view_generation.h"
 
 struct view_commit {
     uint64_t low, high; /* generations */
@@ -37,12 +38,6 @@ struct view_commit {
     struct replica_stamp stamp;
     struct replica_dot dot;
     uint64_t time_ms;
-};
-
-/* The latest commit whose outcome the voters had forgotten (view_forgotten.c). */
-struct view_forgotten {
-    uint64_t high; /* its highest generation; 0: there was none */
-    uint64_t hlc;  /* of its stamp */
 };
 
 /* Own commits that are held in memory, the newest of those that no snapshot covers yet. There may be any
@@ -77,12 +72,10 @@ struct view_graft {
 /* Generations that each takes up, so that it can be parted if it is more than a commit can hold. */
 #define VIEW_GRAFT_PARTS 1024
 
-/* replica/view_shown.h. Generations start at 1, so 0 stands for none. */
+/* replica/view_shown.h */
 struct view_bases {
     struct replica_view_basis *items; /* REPLICA_VIEW_BASES_MAX; NULL until the first one */
     size_t n;
-    uint64_t edited_generation;  /* the newest one that was written at the current snapshot */
-    uint64_t unknown_generation; /* the newest one whose basis is not among the items */
 };
 /* To be called before the snapshot changes. */
 void view_shown_leave_snapshot(struct replica_view *view);
@@ -134,7 +127,6 @@ uint64_t view_limit_first_pending(struct replica_view *view, const struct replic
 
 /* The generations of the changes that a quota has refused (view_quota_removals.c). They are not stored. */
 struct view_refusal {
-    uint64_t first_high; /* the last one of the first refused commit; below dirty_low: there was none */
     uint64_t low, high;  /* Removals of these may go ahead. */
 };
 /* Asks the hook whether an entry may replace another one, or NULL. Errors: QUOTA, CORRUPT, IO, NOMEM. */
@@ -147,18 +139,15 @@ struct replica_view {
     char sub[REPLICA_PATH_MAX + 1];
     char requested_sub[REPLICA_PATH_MAX]; /* replica/view_sub.h */
     size_t requested_sub_n;               /* 0: it is the same as sub */
-    uint64_t generation;                  /* the one written to */
-    uint64_t dirty_low;                   /* the lowest dirty one */
-    uint64_t floor; /* records at or below are covered by the snapshot: ignored, and forgotten bit by bit */
+    struct view_generations generations;
     struct view_commit frozen; /* info.commit != NONE */
     struct view_commit last;   /* the newest committed one: bases of what was written while it was frozen */
     struct view_commit own[VIEW_OWN_MAX]; /* oldest first */
     size_t own_n;
-    struct view_forgotten forgotten;
+    uint64_t forgotten_hlc;   /* of the stamp of the commit that VIEW_FORGOTTEN stands for */
     struct identity_gap *gap; /* identity_index.c; may be NULL */
     bool sweeping;            /* records at or below floor are left to forget */
     struct map_key swept; /* of `y`: what comes before it has been forgotten; of size 0: from the beginning */
-    uint64_t stage;       /* not 0: a generation that is not seen, at or below `generation` or one above it */
     /* The directory that is being moved into the stage; NULL: what is in it is to be forgotten */
     struct view_move *move;
     struct view_scan *scan; /* of a directory that is looked through in pieces; NULL: none */
@@ -204,7 +193,6 @@ struct replica_view {
     bool may_have_abandoned;       /* view_abandoned.c */
     uint64_t kept;                 /* replica_view_shared_kept */
     struct replica_path_set replaced; /* replica_view_shared_replaced */
-    uint64_t selected;                /* Not 0: a commit takes the generations up to this one only. */
     bool is_writing;                  /* The records that are put now are writes (replica/view_shared.h). */
     bool closing;
     bool is_snapshot_lost;             /* replica/view_snapshot.h */
@@ -610,8 +598,6 @@ void view_refresh_own(struct replica_view *view);
 
 /* Generations that fit into a commit. view_part.c */
 
-/* Later writes land above all that was written, and above what is staged. */
-void view_part_begin_generation(struct replica_view *view);
 /* Before a change is written: begins a new generation if there is enough in this one. */
 void view_part_limit_generation(struct replica_view *view, struct replica_kv_batch *log);
 /* The last generation that a commit takes now. */

@@ -99,7 +99,7 @@ int view_abandoned_each(struct replica_view *view, view_abandoned_visit_fn visit
     if (!view->may_have_abandoned)
         return 0;
 
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan))
         scan.rv = visit_if_abandoned(view, &scan, visit, context);

@@ -121,7 +121,7 @@ static int collect_moved_path(struct aside_files *files, struct replica_view *vi
                               char text[REPLICA_PATH_MAX + 1], struct replica_target_name *name)
 {
     for (size_t i = 0; i < view->grafts_n && !REPLICA_MUTANT(LEFTOVER_DROP_GRAFTED); i++)
-        if (view->grafts[i]->before >= generation && view->grafts[i]->generation <= view->generation)
+        if (view->grafts[i]->before >= generation && view->grafts[i]->generation <= view->generations.newest)
             (void)view_graft_follow(view->grafts[i], text, &name->path);
     return collect_path(files, view, name);
 }
@@ -130,15 +130,15 @@ static int collect_targets(struct aside_files *files, struct replica_view *view,
 {
     struct map_key first;
 
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generation) {
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generations.newest) {
         const uint64_t generation = replica_u64_decode(scan.rest);
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
 
         scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
-        if (scan.rv != 0 || generation == view->stage || name.target != target)
+        if (scan.rv != 0 || generation == view->generations.stage || name.target != target)
             continue;
 
         if (target == REPLICA_TARGET_PATH)
@@ -153,7 +153,7 @@ static int collect_targets(struct aside_files *files, struct replica_view *view,
 static int collect_up_to(struct aside_files *files, uint64_t high)
 {
     struct replica_view past;
-    view_lookup_past(files->view, replica_min(high, files->view->generation), &past);
+    view_lookup_past(files->view, replica_min(high, files->view->generations.newest), &past);
 
     const int rv = collect_targets(files, &past, REPLICA_TARGET_PATH);
     if (rv != 0 || REPLICA_MUTANT(LOCK_DROP_LINKED_WRITE))

@@ -12,7 +12,7 @@ static int check_record(struct replica_view *view, const uint8_t *key, size_t n)
     struct replica_target_name name;
     struct view_record record;
     int rv;
-    if (~replica_u64_decode(key + n - 8) <= view->floor)
+    if (~replica_u64_decode(key + n - 8) <= view->generations.floor)
         return 0;
     rv = map_key_parse_target(key + before, n - before - MAP_VERSION_SIZE, text, &name);
     if (rv != 0)

@@ -20,10 +20,8 @@
  * changes: so both are rounded up. */
 static void freeze_part(struct replica_view *view, uint64_t high)
 {
-    assert(high >= view->dirty_low); /* it takes something, or parts would never come to an end */
-    view->frozen.high = high;
+    assert(high >= view->generations.dirty_low); /* it takes something, or parts would never come to an end */
     view->info.dirty = view->info.committing = view->info.dirty / 2 + view->info.dirty % 2;
-    view->dirty_low = high + 1;
     if (view->move != NULL)
         view->move->stale = true;
 }
@@ -34,28 +32,24 @@ static void freeze(struct replica_view *view, uint64_t high, const struct replic
 {
     /* The second commit that passes it: what is staged would not be newer than all that is frozen, or has
      * bases in one that is not the last any more. */
-    if (view->move != NULL && (view->stage <= view->generation || view->move->passed))
+    if (view->move != NULL && (view->generations.stage <= view->generations.newest || view->move->passed))
         view->move->stale = true;
     view_unseen_freeze(view);
     view->finished_generations = 0;
     memset(&view->frozen, 0, sizeof view->frozen);
-    view->frozen.low = view->dirty_low;
+    view->frozen.low = view->generations.dirty_low;
+    view->frozen.high = high;
     view->frozen.commit = *commit;
     view->frozen.time_ms = time_ms;
-    view->info.parted = high < view->generation && view->selected == 0;
-    if (view->selected != 0) {
-        view->frozen.high = high;
-        view->dirty_low = high + 1;
-    } else if (view->info.parted) {
+    view->info.parted = high < view->generations.newest && view->generations.selected == 0;
+    if (view->info.parted) {
         freeze_part(view, high);
-    } else {
-        view->frozen.high = view->generation;
-        view->dirty_low = view->generation + 1;
-        view_part_begin_generation(view);
+    } else if (view->generations.selected == 0) {
+        view_generation_begin(view, 1);
         view->info.committing = view->info.dirty;
         view->info.dirty = 0;
     }
-    assert(view->frozen.high < view->dirty_low); /* what is written from now on is not part of it */
+    view_generation_set_dirty_low(view, high + 1);
     view->info.commit = REPLICA_COMMIT_FROZEN;
     view_refresh_own(view);
     view_save(view, log);
@@ -65,13 +59,13 @@ static int freeze_selected(struct replica_view *view, const struct replica_id *c
                            struct replica_kv_batch *log)
 {
     uint64_t left;
-    const int rv = view_index_count(view, view->selected + 1, &left);
-    assert(view->selected < view->generation);
-    if (rv != 0 || view->selected < view->dirty_low || left >= view->info.dirty)
+    const int rv = view_index_count(view, view->generations.selected + 1, &left);
+    assert(view->generations.selected < view->generations.newest);
+    if (rv != 0 || view->generations.selected < view->generations.dirty_low || left >= view->info.dirty)
         return rv != 0 ? rv : REPLICA_E_NOTFOUND;
     view->info.committing = view->info.dirty - left;
     view->info.dirty = left;
-    freeze(view, view->selected, commit, time_ms, log);
+    freeze(view, view->generations.selected, commit, time_ms, log);
     return 0;
 }
 
@@ -85,7 +79,7 @@ int replica_view_commit_freeze(struct replica_view *view, const struct replica_i
     if (view->info.dirty == 0)
         return REPLICA_E_NOTFOUND;
     assert(!view->closing); /* then nothing is dirty */
-    if (view->selected != 0)
+    if (view->generations.selected != 0)
         return freeze_selected(view, commit, time_ms, log);
     rv = view_part_find_high(view, &high);
     if (rv == 0)
@@ -98,7 +92,7 @@ void replica_view_commit_freeze_empty(struct replica_view *view, const struct re
 {
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     assert(view->info.dirty == 0);
-    freeze(view, view->generation, commit, time_ms, log);
+    freeze(view, view->generations.newest, commit, time_ms, log);
 }
 
 /* Op lists */
@@ -386,7 +380,7 @@ int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch 
     assert(view->info.commit != REPLICA_COMMIT_NONE);
     view_ops_free(view);
     view_unseen_thaw(view);
-    view->dirty_low = view->frozen.low;
+    view_generation_set_dirty_low(view, view->frozen.low);
     view->info.dirty += view->info.committing;
     view->info.commit = REPLICA_COMMIT_NONE;
     memset(&view->frozen, 0, sizeof view->frozen);
@@ -404,7 +398,7 @@ int replica_view_commit_pass(struct replica_view *view, struct replica_kv_batch 
     if (view->own_n > 0) {
         view_own_extend(view, view->frozen.high, log);
     } else {
-        view->floor = view->frozen.high;
+        view_generation_set_floor(view, view->frozen.high);
         view->sweeping = true;
     }
     memset(&view->frozen, 0, sizeof view->frozen);

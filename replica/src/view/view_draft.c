@@ -78,7 +78,7 @@ bool replica_view_draft_is_fresh(struct replica_view *view, uint64_t draft)
     struct map_key prefix;
     view_index_draft_key(view, draft, &prefix);
     struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
-    const bool is_fresh = replica_scan_next(&scan) && map_key_number(&scan) == view->generation &&
+    const bool is_fresh = replica_scan_next(&scan) && map_key_number(&scan) == view->generations.newest &&
                           !replica_scan_next(&scan) /* It has no second name. */;
     return replica_scan_end(&scan) == 0 && is_fresh;
 }

@@ -47,7 +47,7 @@ static int give(struct replica_view *view, const struct side *from, const struct
 static int find_way(struct replica_view *view, struct side *ret_way)
 {
     int rv = 0;
-    for (uint64_t number = view->generation; rv == 0; number++) {
+    for (uint64_t number = view->generations.newest; rv == 0; number++) {
         const int n =
             snprintf(ret_way->text, WAY_SIZE_MAX + 1, ".remora-exchange-%llx", (unsigned long long)number);
         ret_way->full = (struct replica_path){ret_way->text, (size_t)n};
@@ -112,7 +112,7 @@ static int exchange_files(struct replica_view *view, const struct side *a, const
         return rv;
 
     if (is_unfinished) {
-        view_part_begin_generation(view);
+        view_generation_begin(view, 1);
         view_save(view, log);
     }
     return exchange_whole(view, a, b, log);
@@ -123,7 +123,7 @@ static int exchange(struct replica_view *view, const struct side *a, const struc
 {
     bool whole, has_unfinished = false;
     int rv;
-    assert(view->stage == 0);
+    assert(view->generations.stage == 0);
     if (is_directory(b) && !is_directory(a))
         return exchange(view, b, a, max, log);
     if (!is_directory(a))
@@ -160,7 +160,7 @@ int replica_view_exchange(struct replica_view *view, struct replica_path a, stru
         rv = view_full_path(view, b, second.text, &second.full);
     if (rv != 0)
         return rv;
-    if (view->stage != 0)
+    if (view->generations.stage != 0)
         return view_previous_end_move(
             view, view_stage_go_on(view, first.full, second.full, true, max > 0 ? max : VIEW_LOOKS_MAX, log),
             log);

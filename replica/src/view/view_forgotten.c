@@ -20,11 +20,11 @@ static struct forgotten_key forgotten_key_of(const struct replica_view *view)
     return key;
 }
 
-static void code_forgotten(struct replica_codec *c, struct view_forgotten *forgotten)
+static void code_forgotten(struct replica_codec *c, struct replica_view *view)
 {
     replica_codec_begin(c);
-    replica_codec_uint(c, &forgotten->high, UINT64_MAX);
-    replica_codec_uint(c, &forgotten->hlc, UINT64_MAX);
+    view_generation_code_last(c, view, VIEW_FORGOTTEN);
+    replica_codec_uint(c, &view->forgotten_hlc, UINT64_MAX);
     replica_codec_end(c);
 }
 
@@ -32,8 +32,8 @@ void view_forgotten_save(const struct replica_view *view, struct replica_kv_batc
 {
     const struct forgotten_key key = forgotten_key_of(view);
 
-    if (view->forgotten.high != 0)
-        REPLICA_RECORD_PUT(log, &key, sizeof key, code_forgotten, &view->forgotten);
+    if (view->generations.last[VIEW_FORGOTTEN] != 0)
+        REPLICA_RECORD_PUT(log, &key, sizeof key, code_forgotten, view);
 }
 
 void replica_view_commit_note_forgotten(struct replica_view *view, uint64_t hlc, struct replica_kv_batch *log)
@@ -41,8 +41,9 @@ void replica_view_commit_note_forgotten(struct replica_view *view, uint64_t hlc,
     assert(view->info.commit == REPLICA_COMMIT_STAMPED);
 
     /* This commit may have only a part of what an earlier forgotten one had. */
-    view->forgotten.high = replica_max(view->forgotten.high, view->frozen.high);
-    view->forgotten.hlc = hlc;
+    view_generation_set_last(view, VIEW_FORGOTTEN,
+                             replica_max(view->generations.last[VIEW_FORGOTTEN], view->frozen.high));
+    view->forgotten_hlc = hlc;
     view_forgotten_save(view, log);
 }
 
@@ -53,7 +54,7 @@ int view_forgotten_load(struct replica_view *view)
 
     int rv = replica_kv_get(view->views->log, &key, sizeof key, &value);
     if (rv == 0)
-        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_forgotten, &view->forgotten);
+        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_forgotten, view);
 
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -63,6 +64,6 @@ void view_forgotten_clear(const struct replica_view *view, struct replica_kv_bat
 {
     const struct forgotten_key key = forgotten_key_of(view);
 
-    if (view->forgotten.high != 0)
+    if (view->generations.last[VIEW_FORGOTTEN] != 0)
         replica_kv_batch_delete(log, &key, sizeof key);
 }

@@ -82,7 +82,7 @@ bool view_graft_reaches(const struct view_graft *graft, struct replica_path dir)
 
 struct view_graft *view_graft_over(struct replica_view *view, struct replica_path dir)
 {
-    return view_graft_over_at(view, dir, view->generation);
+    return view_graft_over_at(view, dir, view->generations.newest);
 }
 
 struct view_graft *view_graft_over_at(struct replica_view *view, struct replica_path dir, uint64_t high)
@@ -90,7 +90,7 @@ struct view_graft *view_graft_over_at(struct replica_view *view, struct replica_
     const struct replica_view *now = present(view);
     for (size_t i = now->grafts_n; i > 0; i--) {
         struct view_graft *graft = now->grafts[i - 1];
-        if (graft->generation > view->floor && graft->generation <= high && decides(graft, dir))
+        if (graft->generation > view->generations.floor && graft->generation <= high && decides(graft, dir))
             return graft;
     }
     return NULL;
@@ -113,8 +113,8 @@ struct view_graft *view_graft_first(struct replica_view *view, uint64_t low, uin
 static int has_records(const struct replica_view *view, bool *ret_has)
 {
     uint64_t first;
-    int rv = view_index_next_generation(view, view->floor + 1, &first);
-    *ret_has = rv == 0 && first <= view->generation;
+    int rv = view_index_next_generation(view, view->generations.floor + 1, &first);
+    *ret_has = rv == 0 && first <= view->generations.newest;
     return rv;
 }
 
@@ -128,8 +128,7 @@ int view_graft_set_past(struct replica_view *view, const struct view_graft *graf
     ret_past->now = present(view);
     ret_past->info.options = view->info.options;
     ret_past->info.options.snapshot = graft->snapshot;
-    ret_past->info.generation = ret_past->generation = generation;
-    ret_past->floor = graft->floor;
+    view_generation_set_past(ret_past, graft->floor, generation);
     rv = has_records(ret_past, &any);
     ret_past->info.dirty = rv == 0 && any;
     return rv;
@@ -220,7 +219,7 @@ static int find_base_before(struct replica_view *view, struct view_graft *graft,
     view_record_init(&beneath);
     rv = view_record_find_at(past, name, low - 1, &beneath);
     if (rv == 0)
-        rv = view_record_set_base(view, name, view->generation, &beneath, record);
+        rv = view_record_set_base(view, name, view->generations.newest, &beneath, record);
     view_record_close(&beneath);
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
@@ -235,7 +234,8 @@ static int find_base_before(struct replica_view *view, struct view_graft *graft,
 int view_graft_base(struct replica_view *view, struct view_graft *graft,
                     const struct replica_target_name *name, struct view_record *record)
 {
-    const uint64_t low = view_record_is_frozen(view, graft->generation) ? view->frozen.low : view->dirty_low;
+    const uint64_t low =
+        view_record_is_frozen(view, graft->generation) ? view->frozen.low : view->generations.dirty_low;
     struct view_record beneath;
     struct map_key overlay;
     int rv;
@@ -343,8 +343,9 @@ static int check_depth(struct replica_view *view, struct replica_path dir, size_
         char text[REPLICA_PATH_MAX + 1];
         struct replica_view *past;
         struct replica_path origin;
-        if (!view_graft_moves(graft) || graft->generation <= view->floor ||
-            graft->generation > view->generation || (!is_in(dir, graft->to) && !is_in(graft->to, dir)) ||
+        if (!view_graft_moves(graft) || graft->generation <= view->generations.floor ||
+            graft->generation > view->generations.newest ||
+            (!is_in(dir, graft->to) && !is_in(graft->to, dir)) ||
             (rv = view_graft_past(view, graft, &past)) != 0)
             continue;
         if (graft->to.size > dir.size)

@@ -78,7 +78,6 @@ bool view_graft_record_has_place(const struct replica_view *view, size_t n)
 int view_graft_record_add(struct replica_view *view, struct replica_path from, struct replica_path to,
                           struct replica_kv_batch *log)
 {
-    const uint64_t newest = view->stage > view->generation ? view->stage : view->generation;
     const struct replica_path paths[GRAFT_PATHS] = {from, to};
     struct view_graft *graft = new_graft(paths);
     assert(view_graft_record_has_place(view, 1));
@@ -86,13 +85,11 @@ int view_graft_record_add(struct replica_view *view, struct replica_path from, s
     assert(!replica_path_is_below(to, from)); /* or it would lie in itself, without an end */
     if (graft == NULL)
         return REPLICA_E_NOMEM;
-    graft->before = view->generation;
+    graft->before = view->generations.newest;
     graft->snapshot = view->info.options.snapshot;
-    graft->floor = view->floor;
-    graft->generation = newest + 1;
+    graft->floor = view->generations.floor;
+    graft->generation = view_generation_begin(view, VIEW_GRAFT_PARTS);
     assert(view->grafts_n == 0 || view->grafts[view->grafts_n - 1]->generation < graft->generation);
-    view->info.generation = view->generation = newest + VIEW_GRAFT_PARTS;
-    view->written = 0;
     view->grafts[view->grafts_n++] = graft;
     write_graft(view, graft, log);
     view_save(view, log);
@@ -192,7 +189,7 @@ int view_graft_record_load(struct replica_view *view, size_t max)
 
 uint64_t view_graft_record_floor(const struct replica_view *view)
 {
-    uint64_t floor = view->floor;
+    uint64_t floor = view->generations.floor;
     for (size_t i = view->grafts_n; i > 0; i--)
         if (view->grafts[i - 1]->generation > floor && view->grafts[i - 1]->floor < floor)
             floor = view->grafts[i - 1]->floor;

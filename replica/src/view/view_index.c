@@ -104,7 +104,7 @@ int view_index_count(const struct replica_view *view, uint64_t from, uint64_t *r
     view_index_generation_key(view, from, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
     for (*ret_n = 0; replica_scan_next(&scan);)
-        *ret_n += replica_u64_decode(scan.rest) != view->stage;
+        *ret_n += replica_u64_decode(scan.rest) != view->generations.stage;
     return replica_scan_end(&scan);
 }
 

@@ -21,10 +21,12 @@ static struct leftover_key leftover_key_of(const struct replica_view *view)
     return key;
 }
 
-static void code_leftover(struct replica_codec *c, struct replica_view_leftover *leftover)
+static void code_leftover(struct replica_codec *c, struct replica_view *view)
 {
+    struct replica_view_leftover *leftover = &view->leftover;
+
     replica_codec_begin(c);
-    replica_codec_uint(c, &leftover->generation, UINT64_MAX);
+    view_generation_code_last(c, view, VIEW_LEFTOVER);
     if (replica_codec_has_more(c, true)) {
         replica_codec_uint(c, &leftover->snapshot, UINT64_MAX);
         replica_codec_uint(c, &leftover->lost_n, UINT64_MAX);
@@ -39,7 +41,7 @@ int view_leftover_load(struct replica_view *view)
     view->leftover.snapshot = view->info.options.snapshot; /* A record of release 0.4 has none. */
     int rv = replica_kv_get(view->views->log, &key, sizeof key, &value);
     if (rv == 0)
-        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_leftover, &view->leftover);
+        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_leftover, view);
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
@@ -48,15 +50,15 @@ void replica_view_leftover_save(const struct replica_view *view, struct replica_
 {
     const struct leftover_key key = leftover_key_of(view);
     if (replica_view_leftover_exists(view) && !REPLICA_MUTANT(LEFTOVER_FORGET_AT_RESTART))
-        REPLICA_RECORD_PUT(log, &key, sizeof key, code_leftover, &view->leftover);
+        REPLICA_RECORD_PUT(log, &key, sizeof key, code_leftover, view);
 }
 
 void replica_view_leftover_clear(struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct leftover_key key = leftover_key_of(view);
-    if (view->leftover.generation != 0)
+    if (view->generations.last[VIEW_LEFTOVER] != 0)
         replica_kv_batch_delete(log, &key, sizeof key);
-    view->leftover.generation = 0;
+    view_generation_set_last(view, VIEW_LEFTOVER, 0);
 }
 
 void replica_view_leftover_mark(struct replica_view *view, bool has_last_commit)
@@ -67,29 +69,31 @@ void replica_view_leftover_mark(struct replica_view *view, bool has_last_commit)
         return;
 
     if (!replica_view_leftover_exists(view)) {
-        leftover->generation = 0;
+        view_generation_set_last(view, VIEW_LEFTOVER, 0);
         leftover->snapshot = view->is_snapshot_lost ? 0 : view->info.options.snapshot;
         leftover->lost_n = 0;
         leftover->has_last_commit = false;
     }
 
     if (replica_view_shared_is_enabled(view)) { /* A selection moves writes into newer generations. */
-        leftover->generation = UINT64_MAX;
+        view_generation_set_last(view, VIEW_LEFTOVER, UINT64_MAX);
         return;
     }
 
     if (has_last_commit && !leftover->has_last_commit) {
         leftover->has_last_commit = true;
-        leftover->inherited = leftover->generation;
+        view_generation_set_last(view, VIEW_INHERITED, view->generations.last[VIEW_LEFTOVER]);
     }
-    leftover->generation = view->info.dirty > 0 ? view->generation : view->frozen.high;
+    view_generation_set_last(view, VIEW_LEFTOVER,
+                             view->info.dirty > 0 ? view->generations.newest : view->frozen.high);
 }
 
 /* The mark covers all generations if the view was shared when it was marked. */
 static void bound_mark(struct replica_view *view)
 {
-    if (!replica_view_shared_is_enabled(view) && view->leftover.generation > view->generation)
-        view->leftover.generation = view->generation;
+    if (!replica_view_shared_is_enabled(view) &&
+        view->generations.last[VIEW_LEFTOVER] > view->generations.newest)
+        view_generation_set_last(view, VIEW_LEFTOVER, view->generations.newest);
 }
 
 void replica_view_leftover_inherit(struct replica_view *view, struct replica_kv_batch *log)
@@ -98,8 +102,9 @@ void replica_view_leftover_inherit(struct replica_view *view, struct replica_kv_
         return;
 
     bound_mark(view);
-    if (view->leftover.generation == view->generation && !REPLICA_MUTANT(LEFTOVER_MIX_WITH_HEIR)) {
-        view_part_begin_generation(view);
+    if (view->generations.last[VIEW_LEFTOVER] == view->generations.newest &&
+        !REPLICA_MUTANT(LEFTOVER_MIX_WITH_HEIR)) {
+        view_generation_begin(view, 1);
         view_save(view, log);
     }
 
@@ -109,11 +114,11 @@ void replica_view_leftover_inherit(struct replica_view *view, struct replica_kv_
 
 bool replica_view_leftover_exists(const struct replica_view *view)
 {
-    if (view == NULL || view->leftover.generation == 0)
+    if (view == NULL || view->generations.last[VIEW_LEFTOVER] == 0)
         return false;
     if (view->info.commit != REPLICA_COMMIT_NONE)
-        return view->frozen.low <= view->leftover.generation;
-    return view->info.dirty > 0 && view->dirty_low <= view->leftover.generation;
+        return view->frozen.low <= view->generations.last[VIEW_LEFTOVER];
+    return view->info.dirty > 0 && view->generations.dirty_low <= view->generations.last[VIEW_LEFTOVER];
 }
 
 static bool is_fragment(const struct replica_view *view)
@@ -139,8 +144,8 @@ uint64_t replica_view_leftover_note_request(struct replica_view *view)
     if (!replica_view_leftover_exists(view))
         return 0;
     if (is_last_commit && !is_fragment(view))
-        return view->leftover.inherited;
-    return view->leftover.generation;
+        return view->generations.last[VIEW_INHERITED];
+    return view->generations.last[VIEW_LEFTOVER];
 }
 
 /* The writer has seen the removals of its own commits too, which its snapshot may lack. */
@@ -284,11 +289,16 @@ int replica_view_leftover_set_aside(struct replica_view *view, uint64_t high, ui
     leftover->lost_n = 0;
     view->info.options.flags &= ~(uint32_t)REPLICA_VIEW_FRAGMENT;
     view_save(view, log);
-    if (high >= leftover->generation)
+    if (high >= view->generations.last[VIEW_LEFTOVER])
         replica_view_leftover_clear(view, log);
     else
         replica_view_leftover_save(view, log);
     return 0;
+}
+
+uint64_t replica_view_leftover_generation(const struct replica_view *view)
+{
+    return view->generations.last[VIEW_LEFTOVER];
 }
 
 const struct replica_view_leftover *replica_view_leftover_state(const struct replica_view *view)

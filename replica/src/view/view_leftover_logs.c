@@ -81,7 +81,7 @@ int replica_view_leftover_note_append(struct replica_view *view, struct replica_
     if (rv == 0)
         rv = view_record_find(view, &name, &record);
     if (rv == 0) {
-        assert(record.generation == view->generation); /* The caller has just created the file. */
+        assert(record.generation == view->generations.newest); /* The caller has just created the file. */
         record.trace.is_appended = true;
         rv = view_record_write(view, &name, &record, log);
     }
@@ -187,7 +187,7 @@ static int find_logs(struct search *search)
     const struct replica_view *view = search->view;
     struct map_key first;
 
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= search->high)
         scan.rv = examine_record(search, &scan);

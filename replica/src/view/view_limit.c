@@ -69,7 +69,7 @@ static void follow_commits(struct replica_view *view, const struct replica_vecto
 {
     struct view_limit *limit = &view->limit;
     const bool is_committing = view->info.commit != REPLICA_COMMIT_NONE;
-    const uint64_t uncommitted = is_committing ? view->frozen.low : view->dirty_low;
+    const uint64_t uncommitted = is_committing ? view->frozen.low : view->generations.dirty_low;
     const uint32_t records =
         (uint32_t)replica_min(view->info.dirty + (is_committing ? view->info.committing : 0), UINT32_MAX);
     uint64_t pending = uncommitted;
@@ -125,7 +125,8 @@ static int count_records(const struct counting *counting, struct replica_view *v
         const size_t size = scan.key_n - start - MAP_VERSION_SIZE;
         struct replica_target_name name;
         bool exists = false;
-        if (generation < low || generation > view->generation || generation == view->stage ||
+        if (generation < low || generation > view->generations.newest ||
+            generation == view->generations.stage ||
             (size == last.size && memcmp(last.bytes, scan.key + start, size) == 0))
             continue;
         scan.rv = map_key_parse_target(scan.key + start, size, text, &name);

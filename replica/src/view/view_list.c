@@ -78,8 +78,8 @@ static int overlay_names(struct replica_view *view, struct replica_path dir, str
     while (replica_scan_next(&scan)) {
         const struct replica_path name = {(const char *)scan.rest, scan.rest_n - MAP_VERSION_SIZE};
         const uint64_t generation = ~map_key_number(&scan);
-        if (name.size == 0 || name.size > REPLICA_NAME_MAX || generation <= view->floor ||
-            generation > view->generation || generation == view->stage ||
+        if (name.size == 0 || name.size > REPLICA_NAME_MAX || generation <= view->generations.floor ||
+            generation > view->generations.newest || generation == view->generations.stage ||
             (names->n > 0 && compare_keys(&names->items[names->n - 1], name.text, name.size) == 0))
             continue;
         if (names->n == max) {

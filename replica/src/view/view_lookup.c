@@ -14,11 +14,11 @@ bool view_has_overlay(const struct replica_view *view)
 void view_lookup_past(struct replica_view *view, uint64_t high, struct replica_view *ret_past)
 {
     assert(view->now == NULL);
-    assert(high <= view->generation);
+    assert(high <= view->generations.newest);
 
     *ret_past = *view;
     ret_past->now = view;
-    ret_past->generation = high;
+    view_generation_set_past(ret_past, view->generations.floor, high);
     view_lookup_forget_all(ret_past);
 }
 

@@ -17,10 +17,10 @@
 static bool uncount(struct replica_view *view, uint64_t generation)
 {
     uint64_t *dirty = view_record_is_frozen(view, generation) ? &view->info.committing : &view->info.dirty;
-    if (generation == view->stage && view->move != NULL)
+    if (generation == view->generations.stage && view->move != NULL)
         view->move->stale = true; /* it counts what it staged */
-    if (generation == view->stage || (dirty == &view->info.dirty && generation < view->dirty_low) ||
-        *dirty == 0)
+    if (generation == view->generations.stage ||
+        (dirty == &view->info.dirty && generation < view->generations.dirty_low) || *dirty == 0)
         return false;
     *dirty -= *dirty > 1 || view->units_max == 0;
     return true;
@@ -63,12 +63,12 @@ static int forget_stage(struct replica_view *view, struct replica_kv_batch *log)
     struct map_key at;
     bool left;
     int rv;
-    if (view->stage == 0)
+    if (view->generations.stage == 0)
         return 0;
-    view_index_generation_key(view, view->stage, &at);
-    rv = view_index_forget_records(view, &at, view->stage, SIZE_MAX, log, &left);
+    view_index_generation_key(view, view->generations.stage, &at);
+    rv = view_index_forget_records(view, &at, view->generations.stage, SIZE_MAX, log, &left);
     if (rv == 0) {
-        view->stage = 0;
+        view_generation_end_stage(view);
         view_save(view, log);
     }
     return rv;
@@ -132,7 +132,7 @@ int replica_view_lost_forget(struct replica_view *view, struct replica_contents 
                              struct replica_kv_batch *log, size_t *ret_n)
 {
     struct forgetting forgetting = {.log = log};
-    uint64_t stage = view->stage;
+    uint64_t stage = view->generations.stage;
     int rv = forget_stage(view, log);
     assert(view->move == NULL); /* a restart has cut off whatever was on its way */
     view_lookup_forget_all(view);
@@ -174,7 +174,7 @@ static int report_lost(struct replica_view *view, const struct lost_record *lost
 int replica_view_lost_each(struct replica_view *view, struct replica_contents *contents,
                            struct replica_view_lost_visitor visitor)
 {
-    return each_lost(view, contents, view->stage, report_lost, &visitor);
+    return each_lost(view, contents, view->generations.stage, report_lost, &visitor);
 }
 
 int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, struct replica_kv_batch *log,
@@ -286,7 +286,7 @@ static int undo(struct undoing *undoing, const uint8_t *target, size_t n, uint64
         return rv;
     view_record_init(&record);
     view_record_key(view, &name, &overlay);
-    rv = view_record_newest(view, &overlay, view->floor, view->generation, &record);
+    rv = view_record_newest(view, &overlay, view->generations.floor, view->generations.newest, &record);
     if (rv == 0 && record.generation == generation) {
         view_index(view, &overlay, generation, &record.entry, false, undoing->log);
         map_key_append_inverted(&overlay, generation);

@@ -319,7 +319,7 @@ int view_merge(struct view_change *change, uint64_t high, bool *ret_stays)
     if (rv != 0 || *ret_stays || change->name.target != REPLICA_TARGET_PATH)
         return rv;
     rv = view_record_find(change->view, &change->name, &left);
-    if (rv == 0 && !left.tombstone && left.generation >= change->view->dirty_low)
+    if (rv == 0 && !left.tombstone && left.generation >= change->view->generations.dirty_low)
         rv = check_parents(change, high);
     view_record_close(&left);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

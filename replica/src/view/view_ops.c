@@ -130,9 +130,9 @@ static int begin_ops(struct replica_view *view)
                                          .now = view,
                                          .info.options = view->info.options,
                                          .info.dirty = 1,
-                                         .floor = view->floor,
-                                         .generation = view->frozen.high,
-                                         .stage = view->stage};
+                                         .generations = {.floor = view->generations.floor,
+                                                         .newest = view->frozen.high,
+                                                         .stage = view->generations.stage}};
     for (size_t i = 0; i < view->grafts_n && rv == 0; i++) {
         const struct view_graft *graft = view->grafts[i];
         if (!view_record_is_frozen(view, graft->generation))

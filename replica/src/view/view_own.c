@@ -69,7 +69,7 @@ static int read_newest(struct replica_view *view)
     while (view->own_n < VIEW_OWN_MAX && replica_scan_next(&scan)) {
         struct view_commit commit;
         scan.rv = REPLICA_RECORD_DECODE(scan.value, scan.value_n, code_own_record, &commit);
-        if (scan.rv != 0 || commit.high <= view->floor)
+        if (scan.rv != 0 || commit.high <= view->generations.floor)
             break;
         memmove(view->own + 1, view->own, view->own_n++ * sizeof view->own[0]);
         view->own[0] = commit;
@@ -122,7 +122,8 @@ int view_own_stamp(const struct replica_view *view, uint64_t generation, struct 
             *ret_stamp = view->own[i].stamp;
             return 0;
         }
-    return generation <= view->floor || (view->own_n == VIEW_OWN_MAX && generation < view->own[0].low)
+    return generation <= view->generations.floor ||
+                   (view->own_n == VIEW_OWN_MAX && generation < view->own[0].low)
                ? find_older(view, generation, ret_stamp)
                : 0;
 }
@@ -139,12 +140,12 @@ int view_own_base(const struct replica_view *view, const struct view_record *rec
     /* Once the removal is committed, the path is new. With the removed version as its base, a conditional
      * commit would conflict with the view's own removal. */
     if (view_record_follows_removal(record)) {
-        if (generation < view->dirty_low && !view_record_is_frozen(view, generation))
+        if (generation < view->generations.dirty_low && !view_record_is_frozen(view, generation))
             *ret_base = (struct replica_stamp){0};
         return 0;
     }
 
-    assert(generation < view->dirty_low);
+    assert(generation < view->generations.dirty_low);
     if (generation < view->last.low || generation > view->last.high)
         return view_own_stamp(view, generation, ret_base);
 

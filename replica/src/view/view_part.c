@@ -4,30 +4,16 @@
 #include "view/view.h"
 
 #include "replica/error.h"
-#include "replica/view_generation.h"
 
 #include <assert.h>
 
 #define GENERATION_BYTES_MAX (REPLICA_OPS_SIZE_MAX / 4)
 
-/* Above what is staged, which stays unseen, and is newer than all before, whenever it comes to light. */
-void view_part_begin_generation(struct replica_view *view)
-{
-    view->generation = view->stage > view->generation ? view->stage + 1 : view->generation + 1;
-    view->info.generation = view->generation;
-    view->written = 0;
-}
-
-bool replica_view_generation_is_dirty(const struct replica_view *view, uint64_t generation)
-{
-    return generation >= view->dirty_low;
-}
-
 void view_part_limit_generation(struct replica_view *view, struct replica_kv_batch *log)
 {
     if (view->written < GENERATION_BYTES_MAX)
         return;
-    view_part_begin_generation(view);
+    view_generation_begin(view, 1);
     view_save(view, log);
 }
 
@@ -77,16 +63,17 @@ int replica_view_part(struct replica_view *view, struct replica_kv_batch *log)
 /* The last generation that a commit takes now. */
 int view_part_find_high(const struct replica_view *view, uint64_t *ret_high)
 {
-    uint64_t high = view->generation, next;
+    uint64_t high = view->generations.newest, next;
     size_t units;
     int rv;
-    *ret_high = view->generation;
+    *ret_high = view->generations.newest;
     if (view->units_max == 0)
         return 0;
-    rv = count_units(view, view->dirty_low, view->generation, view->units_max, &units, &high);
+    rv = count_units(view, view->generations.dirty_low, view->generations.newest, view->units_max, &units,
+                     &high);
     if (rv == 0)
         rv = next_unit(view, high + 1, &next);
-    if (rv == 0 && next <= view->generation)
+    if (rv == 0 && next <= view->generations.newest)
         *ret_high = high;
     return rv;
 }

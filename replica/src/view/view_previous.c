@@ -47,18 +47,18 @@ static int find_beneath(struct replica_view *view, const struct replica_target_n
                         struct view_record *ret_record)
 {
     struct view_graft *graft = graft_over(view, name);
-    const uint64_t floor = graft != NULL ? graft->generation - 1 : view->floor;
+    const uint64_t floor = graft != NULL ? graft->generation - 1 : view->generations.floor;
     struct map_key overlay;
     int rv;
     assert(!newest->derived);
-    assert(newest->generation >= view->dirty_low);
+    assert(newest->generation >= view->generations.dirty_low);
 
     view_record_key(view, name, &overlay);
     for (uint64_t high = newest->generation;
          (rv = view_record_newest(view, &overlay, floor, high, ret_record)) == 0;
          high = ret_record->generation - 1) {
         const bool is_older = ret_record->generation < newest->generation;
-        if (ret_record->generation < view->dirty_low ||
+        if (ret_record->generation < view->generations.dirty_low ||
             (is_older && is_finished_version(view, newest, ret_record)))
             return 0;
 
@@ -76,7 +76,7 @@ static int find_beneath(struct replica_view *view, const struct replica_target_n
 
 static bool is_dirty_version(const struct replica_view *view, const struct view_record *record)
 {
-    return !record->tombstone && record->generation >= view->dirty_low;
+    return !record->tombstone && record->generation >= view->generations.dirty_low;
 }
 
 /* As find_beneath, but it returns only the generation, and only if that is a version which the next commit takes. */
@@ -143,7 +143,7 @@ static int find_at_origin(struct replica_view *view, const struct view_origin *o
     if (origin->path.size == 0 || origin->hlc == 0)
         return REPLICA_E_NOTFOUND;
 
-    view_lookup_past(view, view->dirty_low - 1, &past);
+    view_lookup_past(view, view->generations.dirty_low - 1, &past);
     int rv = view_origin_of_move(&past, origin->path, &committed);
     if (rv == 0 && committed.origin.hlc != origin->hlc)
         rv = REPLICA_E_NOTFOUND;
@@ -225,9 +225,9 @@ static int replace_version(struct replica_view *view, const struct replica_targe
 static int put_above(struct replica_view *view, const struct replica_target_name *name,
                      struct view_record *record, uint64_t older_generation, struct replica_kv_batch *log)
 {
-    assert(older_generation < view->generation);
+    assert(older_generation < view->generations.newest);
 
-    record->generation = view->generation;
+    record->generation = view->generations.newest;
     record->base = (struct replica_stamp){0};
     record->base_generation = older_generation;
     view->info.dirty++;
@@ -364,8 +364,8 @@ static int split_moved(struct replica_view *view, struct moved_file *file, struc
     if (rv != 0)
         return rv;
 
-    if (view->generation == file->generation) {
-        view_part_begin_generation(view);
+    if (view->generations.newest == file->generation) {
+        view_generation_begin(view, 1);
         view_save(view, log);
     }
 
@@ -378,7 +378,7 @@ static int split_moved(struct replica_view *view, struct moved_file *file, struc
     if (!file->previous.tombstone)
         return put_above(view, &file->name, record, file->generation, log);
 
-    record->generation = view->generation;
+    record->generation = view->generations.newest;
     view->info.dirty++;
     return view_record_write(view, &file->name, record, log);
 }

@@ -40,7 +40,7 @@ bool replica_view_quota_find(const struct replica_view *view, struct replica_vie
     *ret_quota =
         (struct replica_view_quota){.quota = quota,
                                     .usage = replica_quota_usage(volume),
-                                    .changes = view->limit.changes + view->generation + view->undone +
+                                    .changes = view->limit.changes + view->generations.newest + view->undone +
                                                replica_volume_state(volume)->applied_seq};
     return true;
 }
@@ -93,7 +93,7 @@ static int count_record(struct counting *counting, const struct replica_scan *sc
         return rv;
 
     view_record_key(view, &name, &overlay);
-    rv = view_record_newest(view, &overlay, generation - 1, view->generation, &record);
+    rv = view_record_newest(view, &overlay, generation - 1, view->generations.newest, &record);
     const bool is_newest = rv == 0 && record.generation == generation;
 
     if (is_newest && counting->has_base)
@@ -127,7 +127,7 @@ int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
 
     view_index_generation_key(view, pending, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generation)
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generations.newest)
         scan.rv = count_record(&counting, &scan);
 
     const int rv = replica_scan_end(&scan);

@@ -20,17 +20,18 @@ void replica_view_quota_note_refusal(struct replica_view *view, bool is_atomic)
     struct view_refusal *refusal = &view->refusal;
     assert(view->info.commit == REPLICA_COMMIT_FROZEN);
 
-    if (refusal->first_high < view->frozen.low)
-        refusal->first_high = view->frozen.high;
+    if (view->generations.last[VIEW_REFUSED] < view->frozen.low)
+        view_generation_set_last(view, VIEW_REFUSED, view->frozen.high);
 
     refusal->high = view->frozen.high;
     refusal->low = view->frozen.low;
     if (is_atomic && !REPLICA_MUTANT(QUOTA_SPLITS_COMMITS))
-        refusal->low = refusal->first_high + 1;
+        refusal->low = view->generations.last[VIEW_REFUSED] + 1;
 
     /* The removals of a writer that is gone need the condition of its leftovers. */
     if (replica_view_leftover_exists(view))
-        refusal->low = replica_max(refusal->low, replica_min(view->leftover.generation, refusal->high) + 1);
+        refusal->low =
+            replica_max(refusal->low, replica_min(view->generations.last[VIEW_LEFTOVER], refusal->high) + 1);
 }
 
 enum pass_action { PASS_FIND_RENAMES, PASS_FIND_REMOVAL, PASS_MOVE };
@@ -84,7 +85,7 @@ static int move_record(const struct pass *pass, const struct replica_target_name
 {
     view_record_delete(pass->view, name, record, pass->log);
     record->generation += pass->distance;
-    if (record->base_generation >= pass->view->dirty_low)
+    if (record->base_generation >= pass->view->generations.dirty_low)
         record->base_generation += pass->distance;
     return view_record_write(pass->view, name, record, pass->log);
 }
@@ -126,7 +127,7 @@ static int run_pass(struct pass *pass, enum pass_action action)
     struct map_key first;
 
     pass->action = action;
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= pass->high)
         scan.rv = visit_record(pass, &scan);
@@ -137,36 +138,9 @@ static int run_pass(struct pass *pass, enum pass_action action)
  * published in part. */
 static bool can_move(struct replica_view *view)
 {
-    return view->stage == 0 && view_graft_first(view, view->dirty_low, UINT64_MAX, NULL) == NULL &&
+    return view->generations.stage == 0 &&
+           view_graft_first(view, view->generations.dirty_low, UINT64_MAX, NULL) == NULL &&
            (view->info.options.flags & REPLICA_VIEW_FRAGMENT) == 0;
-}
-
-static void move_mark(const struct pass *pass, uint64_t *generation)
-{
-    if (*generation >= pass->view->dirty_low && *generation <= pass->high)
-        *generation += pass->distance;
-}
-
-/* Moves all else in the view that names a dirty generation. */
-static void move_marks(const struct pass *pass)
-{
-    struct replica_view *view = pass->view;
-
-    move_mark(pass, &view->refusal.first_high);
-    move_mark(pass, &view->forgotten.high);
-    move_mark(pass, &view->leftover.generation);
-    move_mark(pass, &view->leftover.inherited);
-    move_mark(pass, &view->bases.edited_generation);
-    move_mark(pass, &view->bases.unknown_generation);
-    for (size_t i = 0; i < view->bases.n; i++)
-        move_mark(pass, &view->bases.items[i].generation);
-
-    view->generation += pass->distance;
-    view_part_begin_generation(view);
-    view_lookup_forget_all(view);
-    view_forgotten_save(view, pass->log);
-    replica_view_leftover_save(view, pass->log);
-    view_save(view, pass->log);
 }
 
 /* Errors: also NOTFOUND. */
@@ -182,7 +156,10 @@ static int separate_removals(struct pass *pass)
         return REPLICA_E_NOTFOUND;
 
     rv = run_pass(pass, PASS_MOVE);
-    move_marks(pass);
+    view_generation_begin(pass->view, pass->distance + 1);
+    view_generation_shift(pass->view, pass->high, pass->distance, pass->log);
+    view_lookup_forget_all(pass->view);
+    view_save(pass->view, pass->log);
     return rv;
 }
 
@@ -190,11 +167,11 @@ int replica_view_quota_freeze_removals(struct replica_view *view, const struct r
                                        uint64_t time_ms, struct replica_kv_batch *log)
 {
     struct pass pass = {.view = view,
-                        .high = view->generation,
-                        .distance = view->generation - view->dirty_low + 1,
+                        .high = view->generations.newest,
+                        .distance = view->generations.newest - view->generations.dirty_low + 1,
                         .log = log};
     assert(view->info.commit == REPLICA_COMMIT_NONE);
-    assert(view->selected == 0); /* A shared view commits each removal by itself. */
+    assert(view->generations.selected == 0); /* A shared view commits each removal by itself. */
 
     if (!can_move(view) || view->refusal.low > view->refusal.high)
         return REPLICA_E_NOTFOUND;
@@ -204,12 +181,12 @@ int replica_view_quota_freeze_removals(struct replica_view *view, const struct r
 
     /* After a commit in parts, the number of dirty records is only an estimate. */
     if (rv == 0)
-        rv = view_index_count(view, view->dirty_low, &view->info.dirty);
+        rv = view_index_count(view, view->generations.dirty_low, &view->info.dirty);
     if (rv != 0)
         return rv;
 
-    view->selected = pass.high;
+    view_generation_select(view, pass.high);
     rv = replica_view_commit_freeze(view, commit, time_ms, log);
-    view->selected = 0;
+    view_generation_select(view, 0);
     return rv;
 }

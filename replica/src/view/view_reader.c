@@ -64,7 +64,7 @@ int replica_view_picture_new(const struct replica_view *view, struct replica_vie
     picture->view = view->info.options.id;
     picture->dirty = view->info.dirty;
     picture->snapshot = view->info.options.snapshot;
-    picture->floor = view->floor;
+    picture->floor = view->generations.floor;
     picture->grafts_n = view->grafts_n;
     copy_known(&picture->parent, &view->parent);
     copy_known(&picture->fresh, &view->fresh);
@@ -131,7 +131,7 @@ static int load(const struct replica_view_picture *picture, struct replica_view 
         rv = view_read(view, value.data, value.size);
     if (rv == 0)
         rv = set_snapshot(view, picture->snapshot);
-    view->floor = picture->floor;
+    view_generation_set_floor(view, picture->floor);
     view->own_n = picture->own_n;
     memcpy(view->own, picture->own, picture->own_n * sizeof picture->own[0]);
     view_refresh_own(view);
@@ -148,7 +148,7 @@ static int load_empty(const struct replica_view_picture *picture, struct replica
 {
     view->info.options = (struct replica_view_options){
         .volume = picture->volume, .sub = {view->sub, 0}, .flags = REPLICA_VIEW_READ_ONLY};
-    view->info.generation = view->generation = view->dirty_low = 1;
+    view_generation_init(view);
     return 0;
 }
 

@@ -169,7 +169,7 @@ static int get_by_generation(const struct replica_view *view, const struct map_k
 {
     int rv = REPLICA_E_NOTFOUND;
     for (uint64_t generation = high; generation > floor && rv == REPLICA_E_NOTFOUND; generation--)
-        if (generation != view->stage)
+        if (generation != view->generations.stage)
             rv = view_record_get(view, overlay, generation, ret_record);
     return rv;
 }
@@ -184,7 +184,7 @@ static int seek_newest(const struct replica_view *view, const struct map_key *ov
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, key.size - 8, 8);
     while (replica_scan_next(&scan) && scan.rest_n == 8) {
         ret_record->generation = ~map_key_number(&scan);
-        if (ret_record->generation == view->stage)
+        if (ret_record->generation == view->generations.stage)
             continue;
         if (ret_record->generation > floor)
             found = view_record_decode(scan.value, scan.value_n, ret_record);
@@ -205,7 +205,7 @@ int view_record_newest(const struct replica_view *view, const struct map_key *ov
 int view_record_find(struct replica_view *view, const struct replica_target_name *name,
                      struct view_record *ret_record)
 {
-    return view_record_find_at(view, name, view->generation, ret_record);
+    return view_record_find_at(view, name, view->generations.newest, ret_record);
 }
 
 int view_record_find_at(struct replica_view *view, const struct replica_target_name *name, uint64_t high,
@@ -220,8 +220,8 @@ int view_record_find_at(struct replica_view *view, const struct replica_target_n
         graft = view_graft_over_at(view, dir, high);
     }
     view_record_key(view, name, &overlay);
-    rv = view_record_newest(view, &overlay, graft != NULL ? graft->generation - 1 : view->floor, high,
-                            ret_record);
+    rv = view_record_newest(view, &overlay, graft != NULL ? graft->generation - 1 : view->generations.floor,
+                            high, ret_record);
     return rv == REPLICA_E_NOTFOUND && graft != NULL ? view_graft_get(view, graft, name->path, ret_record)
                                                      : rv;
 }
@@ -267,8 +267,8 @@ bool view_record_is_frozen(const struct replica_view *view, uint64_t generation)
 
 bool view_record_is_uncommitted(const struct replica_view *view, uint64_t generation)
 {
-    return generation > view->floor &&
-           (generation >= view->dirty_low ||
+    return generation > view->generations.floor &&
+           (generation >= view->generations.dirty_low ||
             (view->info.commit == REPLICA_COMMIT_FROZEN && view_record_is_frozen(view, generation)));
 }
 
@@ -324,10 +324,10 @@ int view_record_set_base(struct replica_view *view, const struct replica_target_
                          uint64_t generation, const struct view_record *beneath, struct view_record *record)
 {
     const bool frozen = view_record_is_frozen(view, beneath->generation),
-               dirty = beneath->generation >= view->dirty_low;
+               dirty = beneath->generation >= view->generations.dirty_low;
     if (frozen && beneath->tombstone)
         return follow_removal(view, name, beneath, record);
-    if (frozen || (dirty && generation == view->stage && !beneath->tombstone)) {
+    if (frozen || (dirty && generation == view->generations.stage && !beneath->tombstone)) {
         record->base_generation = beneath->generation;
     } else if (dirty && beneath->derived) {
         return view_graft_derived_base(view, name, beneath->generation, record);
@@ -414,7 +414,7 @@ int view_record_write(const struct replica_view *view, const struct replica_targ
                       const struct view_record *record, struct replica_kv_batch *log)
 {
     struct map_key overlay;
-    assert(record->generation >= view->dirty_low);
+    assert(record->generation >= view->generations.dirty_low);
     view_record_key(view, name, &overlay);
     (void)write_record(view, &overlay, record, log);
     return log->failed ? REPLICA_E_NOMEM : 0;
@@ -434,12 +434,12 @@ void view_record_delete(const struct replica_view *view, const struct replica_ta
 int view_record_forget_dirty(struct replica_view *view, const struct replica_target_name *name,
                              struct replica_kv_batch *log)
 {
-    struct view_record record = {.generation = view->generation + 1};
+    struct view_record record = {.generation = view->generations.newest + 1};
     struct map_key overlay, key;
     int rv;
     view_record_key(view, name, &overlay);
-    while ((rv = view_record_newest(view, &overlay, view->dirty_low - 1, record.generation - 1, &record)) ==
-           0) {
+    while ((rv = view_record_newest(view, &overlay, view->generations.dirty_low - 1, record.generation - 1,
+                                    &record)) == 0) {
         view_index(view, &overlay, record.generation, &record.entry, false, log);
         key = overlay;
         map_key_append_inverted(&key, record.generation);
@@ -455,8 +455,9 @@ static uint64_t find_write_since(const struct replica_view *view, const struct v
 {
     if (!view->is_writing)
         return 0;
-    return beneath != NULL && beneath->generation >= view->dirty_low ? beneath->write_since
-                                                                     : view->info.options.snapshot + 1;
+    return beneath != NULL && beneath->generation >= view->generations.dirty_low
+               ? beneath->write_since
+               : view->info.options.snapshot + 1;
 }
 
 struct record_change {
@@ -501,7 +502,8 @@ static int inherit_mark(struct replica_view *view, const struct record_change *c
     if (rv == 0 && !source.derived && !has_data_of(&source, change->entry)) {
         struct map_key overlay;
         view_record_key(view, &from, &overlay);
-        rv = view_record_newest(view, &overlay, view->dirty_low - 1, source.generation - 1, &source);
+        rv = view_record_newest(view, &overlay, view->generations.dirty_low - 1, source.generation - 1,
+                                &source);
     }
 
     if (rv == 0 && view_unfinished_is_marked(view, &source) && has_data_of(&source, change->entry)) {
@@ -584,7 +586,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (rv != 0)
         return rv;
     if (change->name->target == REPLICA_TARGET_PATH)
-        view_limit_note(view, change->name->path, !change->tombstone - existed, generation != view->stage);
+        view_limit_note(view, change->name->path, !change->tombstone - existed,
+                        generation != view->generations.stage);
     *ret_size = write_record(view, &overlay, &record, log);
     return log->failed ? REPLICA_E_NOMEM : 0;
 }
@@ -596,11 +599,11 @@ static int put_newest(struct replica_view *view, const struct record_change *cha
     bool added;
     int rv;
     view_part_limit_generation(view, log);
-    rv = put_record(view, view->generation, change, log, &added, &size);
+    rv = put_record(view, view->generations.newest, change, log, &added, &size);
     if (rv == 0 && added)
         view->info.dirty++;
     view->written += size;
-    view->bases.edited_generation = view->generation;
+    view_generation_set_last(view, VIEW_EDITED, view->generations.newest);
     if (view->move != NULL)
         view->move->stale = true;
     free(view->scan);
@@ -615,9 +618,9 @@ static int put_staged(struct replica_view *view, const struct record_change *cha
     size_t size;
     bool added;
     int rv;
-    assert(view->stage != 0);
+    assert(view->generations.stage != 0);
     assert(view->move != NULL);
-    rv = put_record(view, view->stage, change, log, &added, &size);
+    rv = put_record(view, view->generations.stage, change, log, &added, &size);
     if (rv == 0)
         view->move->records++;
     return rv;

@@ -134,7 +134,7 @@ static int adopt_removals_of_0_6(struct replica_view *view)
     bool has_removal = false;
     assert(!view->removals.is_stored);
 
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (!has_removal && replica_scan_next(&scan))
         has_removal = indexes_removal_of_0_6(view, &scan);
@@ -227,7 +227,7 @@ static bool can_wait(const struct replica_view *view, const struct replica_targe
                      const struct view_record *beneath)
 {
     /* The file's last change is uncommitted, and the removal overwrites it. */
-    if (beneath != NULL && beneath->generation >= view->dirty_low)
+    if (beneath != NULL && beneath->generation >= view->generations.dirty_low)
         return false;
 
     /* SQLite would apply the journal to the newer database. */
@@ -392,7 +392,7 @@ static int visit_if_trailing(struct replica_view *view, const struct replica_sca
 int view_removals_each(struct replica_view *view, uint64_t high, view_removals_visit_fn visit, void *context)
 {
     struct map_key first;
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
 
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= high)
@@ -420,7 +420,7 @@ int view_removals_undo(struct replica_view *view, const struct replica_path_set 
     int rv = 0;
 
     if (has_awaited_save(&view->removals, failed) && !REPLICA_MUTANT(ABANDONED_WITHOUT_REMOVALS))
-        rv = view_removals_each(view, view->generation, undo_removal, &undoing);
+        rv = view_removals_each(view, view->generations.newest, undo_removal, &undoing);
 
     if (undoing.n > 0) {
         if (view->move != NULL)

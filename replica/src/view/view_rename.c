@@ -122,7 +122,7 @@ static int start_rename(struct replica_view *view, struct replica_path from, str
     bool onto_itself = from.size == to.size && memcmp(from.text, to.text, from.size) == 0;
     struct replica_version source;
     int rv = view_write_refuse_alias(view, to_full);
-    assert(view->stage == 0); /* or another move is under way */
+    assert(view->generations.stage == 0); /* or another move is under way */
     if (rv != 0)
         return rv;
     replica_version_init(&source);
@@ -148,7 +148,7 @@ int replica_view_rename(struct replica_view *view, struct replica_path from, str
         rv = view_write_full_path(view, to, to_text, &to_full);
     if (rv != 0)
         return rv;
-    if (view->stage != 0)
+    if (view->generations.stage != 0)
         rv = view_stage_go_on(view, from_full, to_full, false, piece, log);
     else
         rv = start_rename(view, from, to, from_full, to_full, max, log);

@@ -33,7 +33,8 @@ static bool is_grafted(const struct replica_view *view, struct replica_path full
 {
     for (size_t i = 0; i < view->grafts_n; i++) {
         const struct view_graft *graft = view->grafts[i];
-        if (graft->generation < view->dirty_low && !view_record_is_frozen(view, graft->generation))
+        if (graft->generation < view->generations.dirty_low &&
+            !view_record_is_frozen(view, graft->generation))
             continue;
         if (replica_path_is_below(full, graft->from) || replica_path_is_below(full, view_graft_root(graft)))
             return true;
@@ -170,7 +171,7 @@ static int has_committed_object(struct replica_view *view, const struct replica_
     struct replica_view past;
     bool is_overlaid;
 
-    view_lookup_past(view, view->dirty_low - 1, &past);
+    view_lookup_past(view, view->generations.dirty_low - 1, &past);
     const int rv = view_record_merged(&past, object, &version, &is_overlaid);
     replica_version_close(&version);
 

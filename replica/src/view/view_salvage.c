@@ -65,7 +65,8 @@ static int find_newest(const struct replica_view *view, const struct replica_tar
     struct map_key key;
 
     view_record_key(view, name, &key);
-    return view_record_newest(view, &key, view->dirty_low - 1, view->generation, ret_record);
+    return view_record_newest(view, &key, view->generations.dirty_low - 1, view->generations.newest,
+                              ret_record);
 }
 
 /* The record is read again, because an earlier visit may have changed or deleted it. */
@@ -78,7 +79,7 @@ static int visit_target(struct salvage *salvage, const struct walk *walk, const 
     struct view_record record = {0};
     struct map_key key;
 
-    if (generation < view->dirty_low || generation == view->stage)
+    if (generation < view->generations.dirty_low || generation == view->generations.stage)
         return 0;
 
     int rv = map_key_parse_target(target, n, text, &name);
@@ -103,7 +104,7 @@ static int each_record(struct salvage *salvage, struct walk walk)
     const struct replica_view *view = salvage->view;
     struct map_key first;
 
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan))
         scan.rv = visit_target(salvage, &walk, scan.rest + 8, scan.rest_n - 8, replica_u64_decode(scan.rest));
@@ -142,7 +143,7 @@ static int each_below(struct salvage *salvage, struct replica_path directory, vi
 static bool has_base(const struct replica_view *view, const struct view_record *record)
 {
     if (record->base_generation != 0)
-        return record->base_generation < view->dirty_low;
+        return record->base_generation < view->generations.dirty_low;
     return !replica_stamp_is_zero(&record->base);
 }
 
@@ -153,7 +154,7 @@ static int find_older(const struct replica_view *view, const struct replica_targ
     struct map_key key;
 
     view_record_key(view, name, &key);
-    return view_record_newest(view, &key, view->dirty_low - 1, record->generation - 1, ret_older);
+    return view_record_newest(view, &key, view->generations.dirty_low - 1, record->generation - 1, ret_older);
 }
 
 /* A later record may have its base from the one that goes, and then inherits that base. Without one, its commit would
@@ -162,7 +163,7 @@ static int delete_tombstone(struct salvage *salvage, const struct replica_target
                             const struct view_record *gone)
 {
     const struct replica_view *view = salvage->view;
-    struct view_record later = {.generation = view->generation + 1};
+    struct view_record later = {.generation = view->generations.newest + 1};
     struct map_key key;
     int rv = 0;
 
@@ -238,14 +239,14 @@ static int vacate_links(struct salvage *salvage, const struct replica_id *object
 static int has_other_version(const struct replica_view *view, const struct replica_target_name *name,
                              const struct view_record *record, bool *ret_has)
 {
-    struct view_record other = {.generation = view->generation + 1};
+    struct view_record other = {.generation = view->generations.newest + 1};
     struct map_key key;
     int rv = 0;
 
     *ret_has = has_base(view, record);
     view_record_key(view, name, &key);
     while (rv == 0 && !*ret_has) {
-        rv = view_record_newest(view, &key, view->dirty_low - 1, other.generation - 1, &other);
+        rv = view_record_newest(view, &key, view->generations.dirty_low - 1, other.generation - 1, &other);
         *ret_has = rv == 0 && !other.tombstone;
     }
 
@@ -643,7 +644,7 @@ static int undo_grafts(struct salvage *salvage)
 
 static int undo_renames(struct salvage *salvage)
 {
-    assert(salvage->cut_generation >= salvage->view->dirty_low);
+    assert(salvage->cut_generation >= salvage->view->generations.dirty_low);
 
     /* The records of an earlier release have no positions, and a graft must not be undone without its records. */
     if (!salvage->has_later_names)
@@ -745,7 +746,7 @@ static int run_steps(struct salvage *salvage)
 
     view->undone++;
     view_lookup_forget_all(view);
-    return view_index_count(view, view->dirty_low, &view->info.dirty);
+    return view_index_count(view, view->generations.dirty_low, &view->info.dirty);
 }
 
 int replica_view_salvage(struct replica_view *view, const struct replica_view_damage *damage,

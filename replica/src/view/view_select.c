@@ -4,6 +4,7 @@
 #include "replica/error.h"
 #include "replica/identity.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 #include "replica/view_shared.h"
 #include "view/view_unfinished.h"
 
@@ -27,7 +28,7 @@ static int add_record(struct view_change *change, const struct view_record *reco
         change->write_since = record->write_since;
     if (change->has_base)
         return 0;
-    if (record->base_generation >= view->dirty_low && !view_record_follows_removal(record))
+    if (record->base_generation >= view->generations.dirty_low && !view_record_follows_removal(record))
         return 0;
     change->has_base = true;
     return view_own_base(view, record, &change->base);
@@ -38,14 +39,14 @@ int view_select_read_change(struct view_change *change, uint64_t *ret_oldest)
     const struct replica_view *view = change->view;
     struct view_record older;
     struct map_key overlay;
-    uint64_t high = view->generation;
+    uint64_t high = view->generations.newest;
     int rv = 0;
     view_record_key(view, &change->name, &overlay);
     view_record_init(&older);
     change->is_write = true;
     for (*ret_oldest = 0; rv == 0; high = *ret_oldest - 1) {
         struct view_record *record = *ret_oldest == 0 ? &change->newest : &older;
-        rv = view_record_newest(view, &overlay, view->dirty_low - 1, high, record);
+        rv = view_record_newest(view, &overlay, view->generations.dirty_low - 1, high, record);
         if (rv != 0)
             break;
         *ret_oldest = record->generation;
@@ -101,7 +102,7 @@ static bool is_grafted(const struct view_change *change)
     const struct replica_view *view = change->view;
     for (size_t i = 0; i < view->grafts_n && change->name.target == REPLICA_TARGET_PATH; i++) {
         const struct view_graft *graft = view->grafts[i];
-        if (graft->generation >= view->dirty_low &&
+        if (graft->generation >= view->generations.dirty_low &&
             (replica_path_is_below(change->name.path, graft->from) ||
              replica_path_is_below(change->name.path, view_graft_root(graft))))
             return true;
@@ -139,7 +140,7 @@ int view_select_put_later(struct view_change *change)
 {
     struct replica_view *view = change->view;
     struct view_record *record = &change->newest;
-    record->generation = view->generation - has_uploaded(change);
+    record->generation = view->generations.newest - has_uploaded(change);
     record->base = change->base;
     record->base_generation = 0;
     record->write_since = change->write_since;
@@ -147,7 +148,7 @@ int view_select_put_later(struct view_change *change)
     /* The bases of the generations below end with the commit (replica/view_shown.h). An open draft has a lease instead. */
     if (record->entry.blob.kind == REPLICA_BLOB_CONTENT &&
         (record->kept || !replica_stamp_is_zero(&record->base)))
-        view->bases.unknown_generation = view->generation;
+        view_generation_set_last(view, VIEW_UNKNOWN_BASIS, view->generations.newest);
     return view_record_write(view, &change->name, record, change->log);
 }
 
@@ -172,14 +173,14 @@ static int split_uploaded(struct view_change *change, uint64_t generation)
     uploaded.entry.blob = change->settled.entry.blob;
     uploaded.entry.size = change->settled.entry.size;
     uploaded.entry.mtime_ns = change->settled.entry.mtime_ns;
-    draft->generation = view->generation;
+    draft->generation = view->generations.newest;
     draft->base = (struct replica_stamp){0};
     draft->base_generation = generation;
     draft->write_since = view->info.options.snapshot + 1;
     int rv = view_record_forget_dirty(view, &change->name, change->log);
     view->info.dirty += 2;
     if (uploaded.kept || !replica_stamp_is_zero(&uploaded.base)) /* as in view_select_put_later */
-        view->bases.unknown_generation = view->generation;
+        view_generation_set_last(view, VIEW_UNKNOWN_BASIS, view->generations.newest);
     if (rv == 0)
         rv = view_record_write(view, &change->name, &uploaded, change->log);
     return rv != 0 ? rv : view_record_write(view, &change->name, draft, change->log);
@@ -261,7 +262,7 @@ static int decide(struct view_change *change, uint64_t high)
     if (rv != 0 || !may_stay || !has_draft_above_upload(change))
         return rv != 0 || !stays ? rv : view_select_leave_out(change);
     if (stays)
-        return split_uploaded(change, change->view->generation - 1);
+        return split_uploaded(change, change->view->generations.newest - 1);
     return change->needs_newest || REPLICA_MUTANT(SHARED_UPLOAD_CHASES_WRITER) ? 0 : take_uploaded(change);
 }
 
@@ -284,9 +285,10 @@ static int visit_record(struct view_change change, const struct replica_scan *sc
 static int skip_empty_generations(struct replica_view *view, uint64_t high)
 {
     uint64_t first;
-    const int rv = view_index_next_generation(view, view->dirty_low, &first);
-    if (rv == 0 && view->stage == 0 && view_graft_first(view, view->dirty_low, high, NULL) == NULL)
-        view->dirty_low = first < high ? first : high;
+    const int rv = view_index_next_generation(view, view->generations.dirty_low, &first);
+    if (rv == 0 && view->generations.stage == 0 &&
+        view_graft_first(view, view->generations.dirty_low, high, NULL) == NULL)
+        view_generation_set_dirty_low(view, replica_min(first, high));
     return rv;
 }
 
@@ -296,7 +298,7 @@ static int divide(struct view_change change, uint64_t high)
     const struct replica_view *view = change.view;
     const uint64_t last = view->tentative.low != 0 ? view->tentative.low - 1 : high;
     struct map_key first;
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= last)
         scan.rv = visit_record(change, &scan, high);
@@ -317,7 +319,8 @@ int replica_view_select(struct replica_view *view, const struct replica_view_sel
                         struct replica_kv_batch *log)
 {
     /* The unfinished files that a rename has moved have the newest generation to themselves. */
-    const uint64_t high = view->tentative.has_unfinished ? view->generation - 1 : view->generation;
+    const uint64_t high =
+        view->tentative.has_unfinished ? view->generations.newest - 1 : view->generations.newest;
     struct replica_view_writers writers = {0};
     assert(view->info.options.flags & REPLICA_VIEW_SHARED);
     assert(view->info.commit == REPLICA_COMMIT_NONE);
@@ -328,11 +331,12 @@ int replica_view_select(struct replica_view *view, const struct replica_view_sel
     if (view->move != NULL)
         view->move->stale = true; /* It has staged records as they are now. */
     if (view->tentative.low != 0)
-        view->tentative.high = view->stage > view->generation ? view->stage : view->generation;
-    view_part_begin_generation(view);
+        view->tentative.high = view->generations.stage > view->generations.newest ? view->generations.stage
+                                                                                  : view->generations.newest;
+    view_generation_begin(view, 1);
     if (selection->is_uploaded != NULL) /* Uploaded versions that stay out get the generation in between. */
-        view_part_begin_generation(view);
-    view->selected = high;
+        view_generation_begin(view, 1);
+    view_generation_select(view, high);
     if (rv == 0)
         rv = divide(
             (struct view_change){.view = view, .selection = selection, .held = &writers.files, .log = log},
@@ -347,7 +351,7 @@ int replica_view_select(struct replica_view *view, const struct replica_view_sel
 
 void replica_view_select_end(struct replica_view *view)
 {
-    view->selected = 0;
+    view_generation_select(view, 0);
 }
 
 /* The base of one file */

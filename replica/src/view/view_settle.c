@@ -7,7 +7,7 @@
 
 bool view_settle_includes(const struct replica_view *view, uint64_t generation)
 {
-    return view_record_is_frozen(view, generation) && generation != view->stage;
+    return view_record_is_frozen(view, generation) && generation != view->generations.stage;
 }
 
 /* Whether what was there went elsewhere, too, with its directory, after that generation. */

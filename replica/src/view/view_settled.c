@@ -14,7 +14,7 @@ static int read_newest(const struct replica_view *view, const uint8_t *key, size
     int rv;
     map_key_start(&overlay, 'x', &view->info.options.id);
     map_key_append(&overlay, key + HEAD + 8, n - HEAD - 8);
-    rv = view_record_newest(view, &overlay, generation - 1, view->generation, ret_record);
+    rv = view_record_newest(view, &overlay, generation - 1, view->generations.newest, ret_record);
     return rv == 0 && ret_record->generation != generation ? REPLICA_E_NOTFOUND : rv;
 }
 
@@ -31,7 +31,8 @@ int replica_view_settled_each(const struct replica_view *view, size_t changes_ma
     struct map_key first;
     view_record_init(&record);
     view_index_generation_key(
-        view, view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->dirty_low, &first);
+        view, view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->generations.dirty_low,
+        &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
     while (changes_max-- > 0 && replica_scan_next(&scan)) {
         const int rv = read_newest(view, scan.key, scan.key_n, &record);

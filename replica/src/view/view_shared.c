@@ -20,11 +20,11 @@ void replica_view_shared_begin(struct replica_view *view, struct replica_kv_batc
     assert(view->info.options.flags & REPLICA_VIEW_SHARED);
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     assert(view->tentative.low == 0);
-    if (view->info.dirty > 0 || view->stage != 0)
-        view_part_begin_generation(view);
+    if (view->info.dirty > 0 || view->generations.stage != 0)
+        view_generation_begin(view, 1);
     if (view->move != NULL)
         view->move->stale = true;
-    view->tentative = (struct view_tentative){.low = view->generation, .high = UINT64_MAX};
+    view->tentative = (struct view_tentative){.low = view->generations.newest, .high = UINT64_MAX};
     view_save(view, log);
 }
 
@@ -68,19 +68,19 @@ int replica_view_shared_undo(struct replica_view *view, struct replica_kv_batch 
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     view_index_generation_key(view, view->tentative.low, &at);
     rv = view_index_forget_records(view, &at, view->tentative.high, SIZE_MAX, log, &left);
-    if (view->stage >= view->tentative.low) {
+    if (view->generations.stage >= view->tentative.low) {
         free(view->move);
         view->move = NULL;
-        view->stage = 0;
+        view_generation_end_stage(view);
     }
     view_graft_record_forget_between(view, view->tentative.low, UINT64_MAX, log);
     view_shared_end_tentative(view, false);
     view_lookup_forget_all(view);
     free(view->scan);
     view->scan = NULL;
-    view->selected = 0;
+    view_generation_select(view, 0);
     view_save(view, log);
-    return rv != 0 ? rv : view_index_count(view, view->dirty_low, &view->info.dirty);
+    return rv != 0 ? rv : view_index_count(view, view->generations.dirty_low, &view->info.dirty);
 }
 
 /* Single files */
@@ -130,12 +130,12 @@ int view_shared_has_committed(struct replica_view *view, const struct replica_ta
 {
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     *ret_has = false;
-    return view->own_n == 0 ? 0 : has_record(view, name, 0, view->dirty_low - 1, ret_has);
+    return view->own_n == 0 ? 0 : has_record(view, name, 0, view->generations.dirty_low - 1, ret_has);
 }
 
 static uint64_t first_uncommitted(const struct replica_view *view)
 {
-    return view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->dirty_low;
+    return view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->generations.dirty_low;
 }
 
 int replica_view_shared_is_uncommitted(struct replica_view *view, struct replica_path path, bool *ret_is)
@@ -147,8 +147,9 @@ int replica_view_shared_is_uncommitted(struct replica_view *view, struct replica
     int rv = find_names(view, path, &file);
     for (size_t i = 0; i < file.n && rv == 0 && !*ret_is; i++)
         rv = has_record(view, &file.names[i],
-                        REPLICA_MUTANT(SHARED_CLEAN_WHILE_FROZEN) ? view->dirty_low : first_uncommitted(view),
-                        view->generation, ret_is);
+                        REPLICA_MUTANT(SHARED_CLEAN_WHILE_FROZEN) ? view->generations.dirty_low
+                                                                  : first_uncommitted(view),
+                        view->generations.newest, ret_is);
     return rv;
 }
 
@@ -159,13 +160,14 @@ int replica_view_shared_each_dirty(struct replica_view *view, enum replica_targe
     const struct replica_path sub = view->info.options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
     struct map_key first;
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
         scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
-        if (scan.rv != 0 || replica_u64_decode(scan.rest) == view->stage || name.target != target ||
+        if (scan.rv != 0 || replica_u64_decode(scan.rest) == view->generations.stage ||
+            name.target != target ||
             (target == REPLICA_TARGET_PATH && !replica_path_is_below(name.path, sub)))
             continue;
         if (target == REPLICA_TARGET_PATH)

@@ -9,8 +9,9 @@ _Static_assert(REPLICA_VIEW_OWN_MAX == VIEW_OWN_MAX, "all own commits in memory 
 
 static bool is_uncommitted(const struct replica_view *view, uint64_t generation)
 {
-    return view->info.commit != REPLICA_COMMIT_NONE ? generation >= view->frozen.low
-                                                    : generation >= view->dirty_low && view->info.dirty > 0;
+    return view->info.commit != REPLICA_COMMIT_NONE
+               ? generation >= view->frozen.low
+               : generation >= view->generations.dirty_low && view->info.dirty > 0;
 }
 
 static void drop_committed(struct replica_view *view)
@@ -26,15 +27,15 @@ static void drop_committed(struct replica_view *view)
 void view_shown_leave_snapshot(struct replica_view *view)
 {
     struct view_bases *bases = &view->bases;
-    const uint64_t generation = bases->edited_generation;
-    bases->edited_generation = 0;
+    const uint64_t generation = view->generations.last[VIEW_EDITED];
+    view_generation_set_last(view, VIEW_EDITED, 0);
     drop_committed(view);
     if (!is_uncommitted(view, generation))
         return;
     if (bases->items == NULL)
         bases->items = calloc(REPLICA_VIEW_BASES_MAX, sizeof *bases->items);
     if (bases->items == NULL) {
-        bases->unknown_generation = generation;
+        view_generation_set_last(view, VIEW_UNKNOWN_BASIS, generation);
     } else if (bases->n == REPLICA_VIEW_BASES_MAX) {
         bases->items[bases->n - 1].generation = generation;
         bases->items[bases->n - 1].includes_later = true;
@@ -45,7 +46,7 @@ void view_shown_leave_snapshot(struct replica_view *view)
 
 bool replica_view_shown_has_unknown_basis(const struct replica_view *view)
 {
-    return is_uncommitted(view, view->bases.unknown_generation) ||
+    return is_uncommitted(view, view->generations.last[VIEW_UNKNOWN_BASIS]) ||
            replica_view_oldest_seq(view) < view->info.options.snapshot;
 }
 

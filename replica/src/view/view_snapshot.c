@@ -52,7 +52,7 @@ static bool keeps_snapshot(const struct replica_view *view, const struct loss *l
 static void move_graft(struct replica_view *view, struct view_graft *graft, const struct loss *loss,
                        struct replica_kv_batch *log)
 {
-    uint64_t floor = view->floor;
+    uint64_t floor = view->generations.floor;
     for (size_t i = 0; i < view->own_n && replica_vector_covers_dot(loss->image, &view->own[i].dot); i++)
         floor = view->own[i].high;
     view_graft_record_rebase(view, graft, loss->image_seq, replica_min(floor, graft->before), log);

@@ -7,7 +7,7 @@
  *   none ──begin──▸ walking ──all is staged──▸ none, and all of it is shown
  *                      └── an error, or another call than the one that goes on ──▸ clearing ──▸ none, as it was
  *
- * view->stage is not 0 from the beginning to the end, and view->move is there while it is walking, or an
+ * view->generations.stage is not 0 from the beginning to the end, and view->move is there while it is walking, or an
  * error is still to be told.
  *
  * Two that change places are walked through one after the other. Each name is staged once: if both have it,
@@ -35,11 +35,11 @@ static int clear_stage(struct replica_view *view, size_t max, struct replica_kv_
     struct map_key at;
     bool left;
     int rv;
-    view_index_generation_key(view, view->stage, &at);
-    rv = view_index_forget_records(view, &at, view->stage, max, log, &left);
+    view_index_generation_key(view, view->generations.stage, &at);
+    rv = view_index_forget_records(view, &at, view->generations.stage, max, log, &left);
     if (rv != 0 || left)
         return rv != 0 ? rv : REPLICA_E_AGAIN;
-    view->stage = 0;
+    view_generation_end_stage(view);
     view_save(view, log);
     return 0;
 }
@@ -64,7 +64,7 @@ int view_stage_begin(struct replica_view *view, struct replica_path from, struct
     const struct replica_target_name from_name = view_name_of(from);
     struct view_move *move = calloc(1, sizeof *move);
     int rv;
-    assert(view->stage == 0);
+    assert(view->generations.stage == 0);
     assert(view->move == NULL);
     assert(!replica_path_is_below(to, from)); /* or the walk would find what it has staged */
     if (move == NULL)
@@ -79,7 +79,7 @@ int view_stage_begin(struct replica_view *view, struct replica_path from, struct
     move->returns = other != NULL && other->entry.kind == REPLICA_KIND_DIRECTORY;
     move->passed = view->info.commit != REPLICA_COMMIT_NONE;
     view->move = move;
-    view->stage = view->generation + 1;
+    view_generation_begin_stage(view);
     view_save(view, log); /* so that a restart knows what to forget */
     rv = stage_shown(view, from, to, source, log);
     if (rv == 0)
@@ -95,11 +95,9 @@ static int show_stage(struct replica_view *view, struct replica_kv_batch *log)
     struct view_move *move = view->move;
     assert(move->error == 0);
     assert(!move->returns); /* both directories were walked through */
-    if (view->generation < view->stage)
-        view->info.generation = view->generation = view->stage;
-    view->stage = 0;
+    view_generation_show_stage(view);
     view->info.dirty += move->records;
-    view->bases.edited_generation = view->generation;
+    view_generation_set_last(view, VIEW_EDITED, view->generations.newest);
     view_lookup_forget_all(view);
     free(view->scan);
     view->scan = NULL;
@@ -264,7 +262,7 @@ int view_stage_go_on(struct replica_view *view, struct replica_path from, struct
 {
     struct view_move *move = view->move;
     int rv;
-    assert(view->stage != 0);
+    assert(view->generations.stage != 0);
     if (!is_same(move, from, to, exchanges)) { /* an earlier one that was given up */
         end_move(view);
         rv = clear_stage(view, max, log);

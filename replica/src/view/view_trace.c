@@ -32,7 +32,7 @@ static bool needs_order(const struct replica_view *view)
 
 static bool is_dirty(const struct replica_view *view, const struct view_record *record)
 {
-    return record != NULL && !record->derived && record->generation >= view->dirty_low;
+    return record != NULL && !record->derived && record->generation >= view->generations.dirty_low;
 }
 
 static bool is_overwritten(const struct replica_view *view, const struct view_trace_change *change)
@@ -66,7 +66,7 @@ static uint64_t find_displaced(const struct replica_view *view, const struct vie
 /* Whether the entry moves as a part of its directory. A directory that is not staged moves together with a graft. */
 static bool is_carried(const struct replica_view *view, const struct view_trace_change *change)
 {
-    if (change->record->generation != view->stage)
+    if (change->record->generation != view->generations.stage)
         return change->record->entry.kind == REPLICA_KIND_DIRECTORY;
 
     assert(view->move != NULL);
@@ -113,7 +113,7 @@ static int trace_arrival(struct replica_view *view, const struct view_trace_chan
 /* A staged rename is one change, although other views create drafts between its steps. */
 static uint64_t find_position(const struct replica_view *view, const struct view_record *record)
 {
-    const bool is_staged = view->move != NULL && record->generation == view->stage;
+    const bool is_staged = view->move != NULL && record->generation == view->generations.stage;
     const uint64_t draft = is_staged ? view->move->newest_draft : view->views->newest_draft;
 
     return replica_max(draft, 1); /* 0 stands for none. */

@@ -61,7 +61,8 @@ int replica_view_uncommitted_each_path(struct replica_view *view, size_t max,
                                        void *context)
 {
     const struct path_walk walk = {.view = view, .visit = visit, .context = context};
-    const uint64_t low = view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->dirty_low;
+    const uint64_t low =
+        view->info.commit != REPLICA_COMMIT_NONE ? view->frozen.low : view->generations.dirty_low;
     struct map_key first;
 
     view_index_generation_key(view, low, &first);

@@ -38,7 +38,7 @@ static int find_later(const struct undo *undo, const struct map_key *prefix, boo
         uint64_t generation = map_key_number(&scan);
         if (prefix->bytes[0] == 'x')
             generation = ~generation;
-        *has = generation > undo->high && generation != undo->view->stage;
+        *has = generation > undo->high && generation != undo->view->generations.stage;
     }
     return replica_scan_end(&scan);
 }
@@ -115,7 +115,7 @@ static int undo_records(const struct undo *undo)
     const struct replica_view *view = undo->view;
     struct map_key first;
 
-    view_index_generation_key(view, view->dirty_low, &first);
+    view_index_generation_key(view, view->generations.dirty_low, &first);
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
     while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= undo->high) {
         const uint64_t generation = replica_u64_decode(scan.rest);
@@ -135,21 +135,21 @@ static int forget_stage(struct replica_view *view, struct replica_kv_batch *log)
     struct map_key at;
     bool is_left;
 
-    if (view->stage == 0)
+    if (view->generations.stage == 0)
         return 0;
 
-    view_index_generation_key(view, view->stage, &at);
-    const int rv = view_index_forget_records(view, &at, view->stage, SIZE_MAX, log, &is_left);
+    view_index_generation_key(view, view->generations.stage, &at);
+    const int rv = view_index_forget_records(view, &at, view->generations.stage, SIZE_MAX, log, &is_left);
     free(view->move);
     view->move = NULL;
-    view->stage = 0;
+    view_generation_end_stage(view);
     return rv;
 }
 
 /* A later graft has cached the view as it was with the undone changes. */
 static void undo_grafts(struct replica_view *view, uint64_t high, struct replica_kv_batch *log)
 {
-    view_graft_record_forget_between(view, view->dirty_low, high, log);
+    view_graft_record_forget_between(view, view->generations.dirty_low, high, log);
 
     for (size_t i = 0; i < view->grafts_n; i++) {
         struct view_graft *graft = view->grafts[i];
@@ -166,9 +166,9 @@ int view_undo_up_to(struct replica_view *view, uint64_t high, struct replica_kv_
     assert(view->tentative.low == 0);
 
     int rv = forget_stage(view, log);
-    if (rv == 0 && high < view->generation)
+    if (rv == 0 && high < view->generations.newest)
         rv = view_index_next_generation(view, high + 1, &later);
-    undo.has_later = later <= view->generation;
+    undo.has_later = later <= view->generations.newest;
     if (rv == 0)
         rv = undo_records(&undo);
     undo_grafts(view, high, log);
@@ -176,8 +176,8 @@ int view_undo_up_to(struct replica_view *view, uint64_t high, struct replica_kv_
     view_lookup_forget_all(view);
     free(view->scan);
     view->scan = NULL;
-    view->selected = 0;
+    view_generation_select(view, 0);
     view->undone++;
     view_save(view, log);
-    return rv != 0 ? rv : view_index_count(view, view->dirty_low, &view->info.dirty);
+    return rv != 0 ? rv : view_index_count(view, view->generations.dirty_low, &view->info.dirty);
 }

@@ -11,7 +11,7 @@
 
 static bool is_dirty_file(const struct replica_view *view, const struct view_record *record)
 {
-    return !record->derived && !record->tombstone && record->generation >= view->dirty_low &&
+    return !record->derived && !record->tombstone && record->generation >= view->generations.dirty_low &&
            record->entry.kind == REPLICA_KIND_FILE;
 }
 
@@ -185,11 +185,11 @@ static int replace_kept(struct replica_view *view, struct draft_record *draft, s
     struct view_record kept = {0};
     struct map_key key;
 
-    if (view->grafts_n > 0 || view->stage != 0 || replica_view_leftover_exists(view))
+    if (view->grafts_n > 0 || view->generations.stage != 0 || replica_view_leftover_exists(view))
         return REPLICA_E_NOTFOUND;
 
     view_record_key(view, &draft->name, &key);
-    int rv = view_record_newest(view, &key, view->dirty_low - 1, newest->generation - 1, &kept);
+    int rv = view_record_newest(view, &key, view->generations.dirty_low - 1, newest->generation - 1, &kept);
     if (rv == 0 && (!is_dirty_file(view, &kept) || newest->base_generation == kept.generation))
         rv = REPLICA_E_NOTFOUND;
 
@@ -215,7 +215,7 @@ static int move_below(struct replica_view *view, struct draft_record *draft, str
 
     if (view->finished_generations < FINISHED_GENERATIONS_MAX) {
         view->finished_generations++;
-        view_part_begin_generation(view);
+        view_generation_begin(view, 1);
         view_save(view, log);
     }
     return 0;
@@ -231,7 +231,7 @@ int replica_view_unfinished_keep_finished(struct replica_view *view, struct repl
     int rv = find_record(view, path, &draft);
     const bool is_finished =
         rv == 0 && is_dirty_file(view, &draft.record) && !view_unfinished_is_marked(view, &draft.record);
-    if (is_finished && draft.record.generation == view->generation)
+    if (is_finished && draft.record.generation == view->generations.newest)
         rv = move_below(view, &draft, log);
 
     view_record_close(&draft.record);
@@ -252,7 +252,7 @@ static int visit_if_marked(struct replica_view *view, const struct replica_scan 
     struct replica_target_name name;
     struct view_record record = {0};
 
-    if (generation < view->dirty_low)
+    if (generation < view->generations.dirty_low)
         return 0;
 
     int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8 - MAP_VERSION_SIZE, text, &name);
@@ -598,7 +598,7 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
     struct review review = {.cause = cause, .writers = &writers};
 
     view->has_frozen_abandoned = false;
-    if (view->selected != 0 || view->info.commit != REPLICA_COMMIT_NONE || view->info.dirty == 0)
+    if (view->generations.selected != 0 || view->info.commit != REPLICA_COMMIT_NONE || view->info.dirty == 0)
         return replica_view_commit_freeze(view, commit, time_ms, log);
 
     int rv = view_unfinished_find_writers(view, cause, log, &writers);

@@ -109,7 +109,7 @@ static void add_note(struct replica_view *view, struct replica_list *list, enum 
     note->time_ms = view->frozen.time_ms;
     note->size = directory.size;
     memcpy(note->text, directory.text, directory.size);
-    note->generation = list == &unseen->dirty ? view->generation : view->frozen.low;
+    note->generation = list == &unseen->dirty ? view->generations.newest : view->frozen.low;
     set_stage(view->views->unseen, note, list == &unseen->dirty ? STAGE_EDIT : STAGE_OP);
     replica_list_append(list, &note->link);
 }
@@ -480,9 +480,9 @@ void replica_view_unseen_save(struct replica_unseen *unseen, struct replica_kv_b
 /* Takes the note. Its generation says what has become of its commit. */
 static void return_note(struct replica_unseen *unseen, struct replica_view *view, struct note *note)
 {
-    if (view == NULL || (note->generation >= view->dirty_low && note->stage == STAGE_OP)) {
+    if (view == NULL || (note->generation >= view->generations.dirty_low && note->stage == STAGE_OP)) {
         free_note(unseen, note);
-    } else if (note->generation >= view->dirty_low) {
+    } else if (note->generation >= view->generations.dirty_low) {
         replica_list_append(&view->unseen.dirty, &note->link);
     } else {
         const bool is_finished = !view_record_is_frozen(view, note->generation);

@@ -143,7 +143,7 @@ static int withhold_file(struct pass *pass, struct replica_path path)
 int view_withhold_uncover_finished(struct replica_view *view, const struct replica_target_name *name,
                                    struct replica_kv_batch *log)
 {
-    const struct pass pass = {.view = view, .high = view->generation, .log = log};
+    const struct pass pass = {.view = view, .high = view->generations.newest, .log = log};
     struct view_change change;
     bool is_file = false, has_finished = false, is_superseded = false;
 
@@ -189,9 +189,9 @@ static int freeze_up_to(struct replica_view *view, uint64_t high, const struct r
         return rv;
 
     if (part_high >= high)
-        view->selected = high;
+        view_generation_select(view, high);
     rv = replica_view_commit_freeze(view, commit, time_ms, log);
-    view->selected = 0;
+    view_generation_select(view, 0);
     return rv;
 }
 
@@ -199,12 +199,12 @@ static int move_and_freeze(struct pass *pass, const struct replica_id *commit, u
                            struct replica_kv_batch *log)
 {
     struct replica_view *view = pass->view;
-    assert(view->selected == 0);
-    assert(pass->high == view->generation);
+    assert(view->generations.selected == 0);
+    assert(pass->high == view->generations.newest);
 
     if (view->move != NULL)
         view->move->stale = true; /* It has staged records as they are now. */
-    view_part_begin_generation(view);
+    view_generation_begin(view, 1);
 
     pass->log = log;
     const int rv = run_pass(pass);
@@ -217,7 +217,8 @@ static int move_and_freeze(struct pass *pass, const struct replica_id *commit, u
 int view_withhold_freeze(struct replica_view *view, const struct replica_path_set *files, bool has_removals,
                          const struct replica_id *commit, uint64_t time_ms, struct replica_kv_batch *log)
 {
-    struct pass pass = {.view = view, .files = files, .has_removals = has_removals, .high = view->generation};
+    struct pass pass = {
+        .view = view, .files = files, .has_removals = has_removals, .high = view->generations.newest};
     assert(view->info.commit == REPLICA_COMMIT_NONE);
 
     int rv = run_pass(&pass);
@@ -227,7 +228,7 @@ int view_withhold_freeze(struct replica_view *view, const struct replica_path_se
         return replica_view_commit_freeze(view, commit, time_ms, log);
 
     /* After a commit in parts, the number is only an estimate. */
-    rv = view_index_count(view, view->dirty_low, &view->info.dirty);
+    rv = view_index_count(view, view->generations.dirty_low, &view->info.dirty);
     if (rv != 0)
         return rv;
 

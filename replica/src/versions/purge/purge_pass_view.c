@@ -100,8 +100,8 @@ static bool may_be_purged_version(const struct overlay_scan *scan, const struct 
     const struct replica_view *view = scan->view;
     uint64_t hlc;
 
-    if (item->number <= view->forgotten.high && !REPLICA_MUTANT(PURGE_SPARES_FORGOTTEN))
-        hlc = view->forgotten.hlc;
+    if (item->number <= view->generations.last[VIEW_FORGOTTEN] && !REPLICA_MUTANT(PURGE_SPARES_FORGOTTEN))
+        hlc = view->forgotten_hlc;
     else if (view->info.commit == REPLICA_COMMIT_STAMPED && view_record_is_frozen(view, item->number) &&
              !REPLICA_MUTANT(PURGE_SPARES_STAMPED))
         hlc = view->info.stamp.hlc;
@@ -119,7 +119,7 @@ static int discard_record(void *context, const struct purge_item *item)
     bool replaces = false;
     int rv;
     if (is_frozen ? is_being_decided && REPLICA_MUTANT(PURGE_SPARES_UNDECIDED)
-                  : item->number < scan->view->dirty_low)
+                  : item->number < scan->view->generations.dirty_low)
         return 0;
     rv = view_record_decode(item->value, item->value_n, &scan->record);
     if (rv == 0)
@@ -169,7 +169,8 @@ static int erase_committed(void *context, const struct purge_item *item)
     int rv = view_record_decode(item->value, item->value_n, &scan->record);
     if (rv != 0 || !purge_digest_matches(&scan->pass->digests, &item->name, entry, 0))
         return rv;
-    if (is_frozen ? view->info.commit == REPLICA_COMMIT_FROZEN : item->number >= view->dirty_low) {
+    if (is_frozen ? view->info.commit == REPLICA_COMMIT_FROZEN
+                  : item->number >= view->generations.dirty_low) {
         scan->pass->next.copies_n += is_uncommitted_copy(scan, item);
         return 0;
     }

@@ -28,7 +28,7 @@ static uint64_t find_generation(const struct commit *commit, const struct replic
 
     for (size_t i = 0; i < commit->callers_n; i++)
         generation = replica_max(generation, commit->callers[i].leftover_generation);
-    return replica_min(generation, replica_view_leftover_state(view)->generation);
+    return replica_min(generation, replica_view_leftover_generation(view));
 }
 
 /* TREE also keeps the leftovers out of a directory that another writer has created, renamed or removed. */

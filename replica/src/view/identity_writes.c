@@ -19,8 +19,7 @@ struct moved_write {
 
 static void free_write(struct moved_write *write)
 {
-    view_record_close(&write->change.newest);
-    view_record_close(&write->change.settled);
+    view_change_close(&write->change);
     free(write);
 }
 
@@ -96,10 +95,10 @@ static int follow_file(struct replica_identity_trace *trace, struct moved_write 
 static int read_write(struct view_change *change, uint64_t generation)
 {
     struct map_key overlay;
-    uint64_t oldest = 0;
     if (generation >= change->view->generations.dirty_low) {
-        const int rv = view_select_read_change(change, &oldest);
-        return rv != 0 || (oldest == generation && view_select_may_stay(change)) ? rv : REPLICA_E_NOTFOUND;
+        const int rv = view_change_read(change);
+        return rv != 0 || (change->oldest == generation && view_select_may_stay(change)) ? rv
+                                                                                         : REPLICA_E_NOTFOUND;
     }
     view_record_key(change->view, &change->name, &overlay);
     const int rv = view_record_indexed(change->view, &overlay, generation, &change->newest);
@@ -162,7 +161,7 @@ static int put_write(const struct replica_identity_trace *trace, struct moved_wr
     if (!replica_stamp_is_zero(&change->base) && origin->hlc != change->base.hlc)
         *origin = (struct view_origin){change->name.path, change->base.hlc};
     change->name = write->to;
-    return view_select_leave_out(change);
+    return view_change_move(change, trace->view->generations.newest);
 }
 
 int replica_identity_writes_move(struct replica_identity_trace *trace, struct replica_kv_batch *log)

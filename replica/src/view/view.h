@@ -283,6 +283,11 @@ static inline bool view_record_follows_removal(const struct view_record *record)
     return record->base_generation != 0 && !replica_stamp_is_zero(&record->base);
 }
 
+static inline bool view_record_is_draft(const struct view_record *record)
+{
+    return record->entry.kind == REPLICA_KIND_FILE && record->entry.blob.kind == REPLICA_BLOB_DRAFT;
+}
+
 /* Whether the records of that generation are certainly in no commit yet. */
 bool view_record_is_uncommitted(const struct replica_view *view, uint64_t generation);
 void view_record_init(struct view_record *record);
@@ -525,6 +530,12 @@ void view_index_generation_key(const struct replica_view *view, uint64_t generat
 /* Adds a record's keys to the indexes, or takes them out. overlay_key: its own key without the generation. */
 void view_index(const struct replica_view *view, const struct map_key *overlay_key, uint64_t generation,
                 const struct replica_entry *entry, bool add, struct replica_kv_batch *log);
+typedef int (*view_index_visit_fn)(const struct replica_target_name *name, uint64_t generation,
+                                   void *context);
+/* Visits the records of the generations from low to high, staged ones too. Older generations come first. A non-zero result ends the
+ * walk and is returned. */
+int view_index_each(const struct replica_view *view, uint64_t low, uint64_t high, view_index_visit_fn visit,
+                    void *context);
 /* Deletes up to max records, from the place `at` in `y` on, which is moved, to the end of generation `high`;
  * *ret_left: there are more. */
 int view_index_forget_records(struct replica_view *view, struct map_key *at, uint64_t high, size_t max,

@@ -67,43 +67,34 @@ static bool is_abandoned(const struct view_change *change)
            view_unfinished_is_marked(change->view, &change->newest);
 }
 
-/* A target is visited when the scan of the index comes to its newest record. */
-static int visit_if_abandoned(struct replica_view *view, const struct replica_scan *scan,
-                              view_abandoned_visit_fn visit, void *context)
+struct abandoned_walk {
+    view_abandoned_visit_fn visit;
+    void *context;
+};
+
+static int visit_if_abandoned(struct view_change *change, void *context)
 {
-    char text[REPLICA_PATH_MAX + 1], linked[REPLICA_PATH_MAX + 1];
-    struct view_change change = {.view = view};
+    const struct abandoned_walk *walk = context;
+    char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
-    uint64_t oldest = 0;
 
-    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &change.name);
+    if (!is_abandoned(change))
+        return 0;
+
+    int rv = view_unfinished_find_path(change->view, &change->name, text, &path);
     if (rv == 0)
-        rv = view_select_read_change(&change, &oldest);
-
-    const bool is_newest = oldest != 0 && change.newest.generation == replica_u64_decode(scan->rest);
-    if (rv == 0 && is_newest && is_abandoned(&change)) {
-        rv = view_unfinished_find_path(view, &change.name, linked, &path);
-        if (rv == 0)
-            rv = visit(&change, path, context);
-    }
-
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
+        rv = walk->visit(change, path, walk->context);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 /* The index of drafts would not do: a commit that has failed may have settled the file. */
 int view_abandoned_each(struct replica_view *view, view_abandoned_visit_fn visit, void *context)
 {
-    struct map_key first;
+    struct abandoned_walk walk = {.visit = visit, .context = context};
+
     if (!view->may_have_abandoned)
         return 0;
-
-    view_index_generation_key(view, view->generations.dirty_low, &first);
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan))
-        scan.rv = visit_if_abandoned(view, &scan, visit, context);
-    return replica_scan_end(&scan);
+    return view_change_each(view, view->generations.newest, NULL, visit_if_abandoned, &walk);
 }
 
 int view_abandoned_is_superseded(const struct view_change *change, bool *ret_is)
@@ -134,20 +125,18 @@ int view_abandoned_remember_torn(struct replica_view *view, struct replica_path 
 {
     char text[REPLICA_PATH_MAX + 1];
     struct view_change change = {.view = view};
-    uint64_t oldest = 0;
 
     int rv = view_unfinished_find_target(view, path, text, &change.name);
     if (rv == 0)
-        rv = view_select_read_change(&change, &oldest);
+        rv = view_change_read(&change);
 
-    if (rv == 0 && oldest != 0 && change.newest.is_torn) {
+    if (rv == 0 && change.oldest != 0 && change.newest.is_torn) {
         replica_path_set_close(&view->killed.torn);
         view->killed.torn_base = change.base;
         rv = replica_path_set_add(&view->killed.torn, path);
     }
 
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
+    view_change_close(&change);
     return rv;
 }
 

@@ -108,6 +108,24 @@ int view_index_count(const struct replica_view *view, uint64_t from, uint64_t *r
     return replica_scan_end(&scan);
 }
 
+int view_index_each(const struct replica_view *view, uint64_t low, uint64_t high, view_index_visit_fn visit,
+                    void *context)
+{
+    struct map_key first;
+    view_index_generation_key(view, low, &first);
+
+    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
+    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= high) {
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_target_name name;
+
+        scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
+        if (scan.rv == 0)
+            scan.rv = visit(&name, replica_u64_decode(scan.rest), context);
+    }
+    return replica_scan_end(&scan);
+}
+
 static int forget_record(const struct replica_view *view, const uint8_t *target, size_t n,
                          uint64_t generation, struct view_record *record, struct replica_kv_batch *log)
 {

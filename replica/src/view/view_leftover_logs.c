@@ -7,7 +7,7 @@
 #include "replica/error.h"
 #include "replica/merkle.h"
 #include "replica/mutant.h"
-#include "view/view_select.h"
+#include "view/view_change.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -160,38 +160,13 @@ static int add_log(struct search *search, const struct view_change *change)
                                 (struct replica_path){full.text + skipped, full.size - skipped});
 }
 
-/* A target is examined when the scan of the index comes to its oldest record. */
-static int examine_record(struct search *search, const struct replica_scan *scan)
+/* Errors: NOTFOUND (something else conflicts), LIMIT. */
+static int add_if_conflicting(struct view_change *change, void *search)
 {
-    char text[REPLICA_PATH_MAX + 1];
-    struct view_change change = {.view = search->view};
-    uint64_t oldest = 0;
     bool conflicts = false;
 
-    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &change.name);
-    if (rv == 0)
-        rv = view_select_read_change(&change, &oldest);
-    if (rv == 0 && oldest == replica_u64_decode(scan->rest))
-        rv = has_conflict(&change, &conflicts);
-    if (rv == 0 && conflicts)
-        rv = add_log(search, &change);
-
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
-    return rv;
-}
-
-/* Errors: NOTFOUND (something else conflicts), LIMIT. */
-static int find_logs(struct search *search)
-{
-    const struct replica_view *view = search->view;
-    struct map_key first;
-
-    view_index_generation_key(view, view->generations.dirty_low, &first);
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= search->high)
-        scan.rv = examine_record(search, &scan);
-    return replica_scan_end(&scan);
+    const int rv = has_conflict(change, &conflicts);
+    return rv != 0 || !conflicts ? rv : add_log(search, change);
 }
 
 /* Setting them aside */
@@ -237,7 +212,7 @@ int replica_view_leftover_set_logs_aside(struct replica_view *view, struct repli
         REPLICA_MUTANT(LEFTOVER_LOG_TAKES_ALL))
         return REPLICA_E_NOTFOUND;
 
-    int rv = find_logs(&search);
+    int rv = view_change_each(view, high, NULL, add_if_conflicting, &search);
     if (rv == 0)
         rv = search.logs.n > 0 ? move_logs(view, &search.logs, wall_ms, log) : REPLICA_E_NOTFOUND;
     replica_path_set_close(&search.logs);

@@ -270,7 +270,7 @@ int view_previous_leave_out(struct view_change *change)
         if (rv == 0)
             rv = put_above(view, &change->name, record, record->generation, change->log);
     } else if (rv == REPLICA_E_NOTFOUND) {
-        rv = view_select_put_later(change);
+        rv = view_change_put(change, view->generations.newest);
     }
 
     replica_version_close(&moved);

@@ -369,21 +369,21 @@ static bool is_of_this_round(const struct replica_view *view, const struct view_
     return record->removal_round == view->removals.round;
 }
 
-/* A target is visited when the scan of the index comes to its newest record. */
-static int visit_if_trailing(struct replica_view *view, const struct replica_scan *scan,
-                             view_removals_visit_fn visit, void *context)
+struct trailing_walk {
+    struct replica_view *view;
+    view_removals_visit_fn visit;
+    void *context;
+};
+
+/* A target is visited when the walk comes to its newest record. */
+static int visit_if_trailing(const struct replica_target_name *name, uint64_t generation, void *context)
 {
-    char text[REPLICA_PATH_MAX + 1];
-    struct replica_target_name name;
+    const struct trailing_walk *walk = context;
     struct view_record record = {0};
 
-    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &name);
-    if (rv == 0)
-        rv = view_record_find(view, &name, &record);
-
-    const bool is_newest = rv == 0 && record.generation == replica_u64_decode(scan->rest);
-    if (is_newest && is_of_this_round(view, &record))
-        rv = visit(view, &name, context);
+    int rv = view_record_find(walk->view, name, &record);
+    if (rv == 0 && record.generation == generation && is_of_this_round(walk->view, &record))
+        rv = walk->visit(walk->view, name, walk->context);
 
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -391,13 +391,8 @@ static int visit_if_trailing(struct replica_view *view, const struct replica_sca
 
 int view_removals_each(struct replica_view *view, uint64_t high, view_removals_visit_fn visit, void *context)
 {
-    struct map_key first;
-    view_index_generation_key(view, view->generations.dirty_low, &first);
-
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= high)
-        scan.rv = visit_if_trailing(view, &scan, visit, context);
-    return replica_scan_end(&scan);
+    struct trailing_walk walk = {.view = view, .visit = visit, .context = context};
+    return view_index_each(view, view->generations.dirty_low, high, visit_if_trailing, &walk);
 }
 
 struct undoing {

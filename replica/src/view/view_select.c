@@ -6,57 +6,17 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "replica/view_shared.h"
+#include "view/view_split.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define HEAD (1 + REPLICA_ID_SIZE) /* of a key: prefix and view */
-
-static bool is_draft(const struct view_record *record)
-{
-    return record->entry.kind == REPLICA_KIND_FILE && record->entry.blob.kind == REPLICA_BLOB_DRAFT;
-}
-
-/* Records come newest first. The first one that is not based on a dirty generation has the base. */
-static int add_record(struct view_change *change, const struct view_record *record)
-{
-    const struct replica_view *view = change->view;
-    change->is_write = change->is_write && record->write_since != 0;
-    if (record->write_since != 0)
-        change->write_since = record->write_since;
-    if (change->has_base)
-        return 0;
-    if (record->base_generation >= view->generations.dirty_low && !view_record_follows_removal(record))
-        return 0;
-    change->has_base = true;
-    return view_own_base(view, record, &change->base);
-}
-
-int view_select_read_change(struct view_change *change, uint64_t *ret_oldest)
-{
-    const struct replica_view *view = change->view;
-    struct view_record older;
-    struct map_key overlay;
-    uint64_t high = view->generations.newest;
-    int rv = 0;
-    view_record_key(view, &change->name, &overlay);
-    view_record_init(&older);
-    change->is_write = true;
-    for (*ret_oldest = 0; rv == 0; high = *ret_oldest - 1) {
-        struct view_record *record = *ret_oldest == 0 ? &change->newest : &older;
-        rv = view_record_newest(view, &overlay, view->generations.dirty_low - 1, high, record);
-        if (rv != 0)
-            break;
-        *ret_oldest = record->generation;
-        rv = add_record(change, record);
-        if (rv == 0 && change->settled.generation == 0 && !is_draft(record))
-            rv = view_record_get(view, &overlay, record->generation, &change->settled);
-    }
-    view_record_close(&older);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
+struct selecting {
+    const struct replica_view_selection *selection;
+    struct replica_view_writers writers; /* the files that are being saved */
+};
 
 bool replica_view_select_matches(const struct replica_view *view, const struct replica_view_pick *pick,
                                  const struct replica_target_name *name)
@@ -72,8 +32,8 @@ bool replica_view_select_matches(const struct replica_view *view, const struct r
 }
 
 /* The name through which a file with hard links was written goes with its object. A pick that names the file knows better
- * whether it appends than a pick of everything. */
-static bool is_picked(struct view_change *change, bool is_held)
+ * whether it appends than a pick of everything. *needs_newest is set if some pick is not content with the uploaded version. */
+static bool is_picked(struct view_change *change, bool is_held, bool *needs_newest)
 {
     const struct replica_view_selection *selection = change->selection;
     const struct replica_entry *entry = &change->newest.entry;
@@ -85,7 +45,7 @@ static bool is_picked(struct view_change *change, bool is_held)
         if (replica_view_select_matches(change->view, pick, &change->name) ||
             (entry->kind == REPLICA_KIND_LINK && replica_id_equal(&entry->object, &pick->object))) {
             picked = true;
-            change->needs_newest = change->needs_newest || !pick->takes_uploaded;
+            *needs_newest = *needs_newest || !pick->takes_uploaded;
             if (pick->path.size > 0 && !is_named)
                 change->appends = false;
             is_named = is_named || pick->path.size > 0;
@@ -96,29 +56,9 @@ static bool is_picked(struct view_change *change, bool is_held)
     return picked;
 }
 
-/* A record that a graft has moved or removed would come to light again in a later generation. */
-static bool is_grafted(const struct view_change *change)
-{
-    const struct replica_view *view = change->view;
-    for (size_t i = 0; i < view->grafts_n && change->name.target == REPLICA_TARGET_PATH; i++) {
-        const struct view_graft *graft = view->grafts[i];
-        if (graft->generation >= view->generations.dirty_low &&
-            (replica_path_is_below(change->name.path, graft->from) ||
-             replica_path_is_below(change->name.path, view_graft_root(graft))))
-            return true;
-    }
-    return false;
-}
-
-/* Whether the records can move into a later generation. */
-static bool is_movable(const struct view_change *change)
-{
-    return change->has_base && !is_grafted(change);
-}
-
 bool view_select_may_stay(const struct view_change *change)
 {
-    return change->is_write && is_movable(change);
+    return change->is_write && view_change_is_movable(change);
 }
 
 static bool has_uploaded(const struct view_change *change)
@@ -132,31 +72,14 @@ static bool has_uploaded(const struct view_change *change)
 
 static bool has_draft_above_upload(const struct view_change *change)
 {
-    return is_draft(&change->newest) && has_uploaded(change);
+    return view_record_is_draft(&change->newest) && has_uploaded(change);
 }
 
 /* An uploaded version goes below the newest generation, where no write replaces it. */
-int view_select_put_later(struct view_change *change)
+static int leave_out(struct view_change *change)
 {
-    struct replica_view *view = change->view;
-    struct view_record *record = &change->newest;
-    record->generation = view->generations.newest - has_uploaded(change);
-    record->base = change->base;
-    record->base_generation = 0;
-    record->write_since = change->write_since;
-    view->info.dirty++;
-    /* The bases of the generations below end with the commit (replica/view_shown.h). An open draft has a lease instead. */
-    if (record->entry.blob.kind == REPLICA_BLOB_CONTENT &&
-        (record->kept || !replica_stamp_is_zero(&record->base)))
-        view_generation_set_last(view, VIEW_UNKNOWN_BASIS, view->generations.newest);
-    return view_record_write(view, &change->name, record, change->log);
-}
-
-int view_select_leave_out(struct view_change *change)
-{
-    assert(change->has_base);
-    const int rv = view_record_forget_dirty(change->view, &change->name, change->log);
-    return rv != 0 ? rv : view_select_put_later(change);
+    const uint64_t newest = change->view->generations.newest;
+    return view_change_move(change, has_uploaded(change) ? newest - 1 : newest);
 }
 
 /* Replaces the target's records by two, as if the draft had begun while a commit of the uploaded version was in flight. Both get the
@@ -179,11 +102,16 @@ static int split_uploaded(struct view_change *change, uint64_t generation)
     draft->write_since = view->info.options.snapshot + 1;
     int rv = view_record_forget_dirty(view, &change->name, change->log);
     view->info.dirty += 2;
-    if (uploaded.kept || !replica_stamp_is_zero(&uploaded.base)) /* as in view_select_put_later */
+    if (uploaded.kept || !replica_stamp_is_zero(&uploaded.base)) /* as in view_change_put */
         view_generation_set_last(view, VIEW_UNKNOWN_BASIS, view->generations.newest);
     if (rv == 0)
         rv = view_record_write(view, &change->name, &uploaded, change->log);
     return rv != 0 ? rv : view_record_write(view, &change->name, draft, change->log);
+}
+
+static int leave_both_out(struct view_change *change)
+{
+    return split_uploaded(change, change->view->generations.newest - 1);
 }
 
 /* The merge may have rewritten or moved the records. The scan has passed the oldest generation, so it does not visit them again. */
@@ -191,12 +119,10 @@ static int take_uploaded(const struct view_change *merged)
 {
     struct view_change change = {
         .view = merged->view, .selection = merged->selection, .log = merged->log, .name = merged->name};
-    uint64_t oldest;
-    int rv = view_select_read_change(&change, &oldest);
+    int rv = view_change_read(&change);
     if (rv == 0 && has_draft_above_upload(&change))
-        rv = split_uploaded(&change, oldest);
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
+        rv = split_uploaded(&change, change.oldest);
+    view_change_close(&change);
     return rv;
 }
 
@@ -213,7 +139,7 @@ static bool awaits_quota(const struct view_change *change)
         return false;
     if (view->tentative.low != 0 && record->generation >= view->tentative.low)
         return false;
-    if (!is_movable(change) || !replica_view_quota_find(view, &quota))
+    if (!view_change_is_movable(change) || !replica_view_quota_find(view, &quota))
         return false;
 
     /* No pick can name a file outside the view's root, which is therefore no write. */
@@ -233,11 +159,10 @@ static bool awaits_quota(const struct view_change *change)
 }
 
 /* The mount may know a linked file under any of its names, but only new text lacks a mark. */
-static bool is_held(const struct view_change *change)
+static bool is_held(const struct view_change *change, const struct replica_path_set *held)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
-    const struct replica_path_set *held = change->held;
 
     if (held->n == 0 || change->newest.tombstone || REPLICA_MUTANT(UNLOCK_TAKES_SAVES))
         return false;
@@ -250,35 +175,33 @@ static bool is_held(const struct view_change *change)
            replica_path_set_covers(held, held->n, path);
 }
 
-static int decide(struct view_change *change, uint64_t high)
+static int decide(struct view_change *change, void *context)
 {
+    struct view_split *split = context;
+    const struct selecting *selecting = split->context;
+    bool needs_newest = false;
+
+    change->selection = selecting->selection;
     if (awaits_quota(change))
-        return view_select_leave_out(change);
+        return view_split_leave(split, change, leave_out);
 
     const bool may_stay = view_select_may_stay(change);
-    bool stays = !is_picked(change, is_held(change)) && may_stay && !REPLICA_MUTANT(SHARED_COMMIT_ALL);
+    bool stays = !is_picked(change, is_held(change, &selecting->writers.files), &needs_newest) && may_stay &&
+                 !REPLICA_MUTANT(SHARED_COMMIT_ALL);
     change->appends = change->appends && may_stay;
-    const int rv = stays ? 0 : view_merge(change, high, &stays);
-    if (rv != 0 || !may_stay || !has_draft_above_upload(change))
-        return rv != 0 || !stays ? rv : view_select_leave_out(change);
-    if (stays)
-        return split_uploaded(change, change->view->generations.newest - 1);
-    return change->needs_newest || REPLICA_MUTANT(SHARED_UPLOAD_CHASES_WRITER) ? 0 : take_uploaded(change);
-}
 
-/* A target is decided when the scan comes to its oldest record. */
-static int visit_record(struct view_change change, const struct replica_scan *scan, uint64_t high)
-{
-    char text[REPLICA_PATH_MAX + 1];
-    uint64_t oldest = 0;
-    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &change.name);
-    if (rv == 0)
-        rv = view_select_read_change(&change, &oldest);
-    if (rv == 0 && oldest == replica_u64_decode(scan->rest))
-        rv = decide(&change, high);
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
-    return rv;
+    /* A picked write stays too if its merge finds that it has diverged. */
+    if (!stays) {
+        const int rv = view_merge(change, split->high, &stays);
+        if (rv != 0)
+            return rv;
+    }
+
+    if (!may_stay || !has_draft_above_upload(change))
+        return stays ? view_split_leave(split, change, leave_out) : 0;
+    if (stays)
+        return view_split_leave(split, change, leave_both_out);
+    return needs_newest || REPLICA_MUTANT(SHARED_UPLOAD_CHASES_WRITER) ? 0 : take_uploaded(change);
 }
 
 /* The ops of a single generation are listed by its index, whereas those of several need a scan of the whole overlay. */
@@ -292,17 +215,15 @@ static int skip_empty_generations(struct replica_view *view, uint64_t high)
     return rv;
 }
 
-/* A target that has only tentative records is based on the snapshot, so these generations need no visit. */
-static int divide(struct view_change change, uint64_t high)
+static int leave_unpicked(struct view_split *split)
 {
-    const struct replica_view *view = change.view;
-    const uint64_t last = view->tentative.low != 0 ? view->tentative.low - 1 : high;
-    struct map_key first;
-    view_index_generation_key(view, view->generations.dirty_low, &first);
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, HEAD, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= last)
-        scan.rv = visit_record(change, &scan, high);
-    return replica_scan_end(&scan);
+    struct replica_view *view = split->view;
+
+    /* A target that has only tentative records is based on the snapshot, so these generations need no visit. */
+    const uint64_t last = view->tentative.low != 0 ? view->tentative.low - 1 : split->high;
+
+    const int rv = view_change_each(view, last, split->log, decide, split);
+    return rv != 0 ? rv : skip_empty_generations(view, split->high);
 }
 
 /* The search for the held files costs as much as the mount has open, so only a pick that needs it pays. */
@@ -318,34 +239,35 @@ static int find_held(struct replica_view *view, const struct replica_view_select
 int replica_view_select(struct replica_view *view, const struct replica_view_selection *selection,
                         struct replica_kv_batch *log)
 {
-    /* The unfinished files that a rename has moved have the newest generation to themselves. */
-    const uint64_t high =
-        view->tentative.has_unfinished ? view->generations.newest - 1 : view->generations.newest;
-    struct replica_view_writers writers = {0};
+    struct selecting selecting = {.selection = selection};
+    struct view_split split = {.view = view,
+                               .high = view->generations.newest,
+                               .generations_n = 1,
+                               .rule = leave_unpicked,
+                               .context = &selecting};
     assert(view->info.options.flags & REPLICA_VIEW_SHARED);
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     assert(view->tentative.low == 0 || view->tentative.high == UINT64_MAX);
-    int rv = find_held(view, selection, log, &writers);
+
+    /* The unfinished files that a rename has moved have the newest generation to themselves. */
+    if (view->tentative.has_unfinished)
+        split.high--;
+
+    /* Uploaded versions that stay out get the generation in between. */
+    if (selection->is_uploaded != NULL)
+        split.generations_n++;
+
+    int rv = find_held(view, selection, log, &selecting.writers);
     for (size_t i = 0; i < selection->picks_n && rv == 0; i++)
         rv = view_shared_find_object(view, selection->picks[i].path, &selection->picks[i].object);
-    if (view->move != NULL)
-        view->move->stale = true; /* It has staged records as they are now. */
-    if (view->tentative.low != 0)
-        view->tentative.high = view->generations.stage > view->generations.newest ? view->generations.stage
-                                                                                  : view->generations.newest;
-    view_generation_begin(view, 1);
-    if (selection->is_uploaded != NULL) /* Uploaded versions that stay out get the generation in between. */
-        view_generation_begin(view, 1);
-    view_generation_select(view, high);
-    if (rv == 0)
-        rv = divide(
-            (struct view_change){.view = view, .selection = selection, .held = &writers.files, .log = log},
-            high);
-    if (rv == 0)
-        rv = skip_empty_generations(view, high);
-    view_lookup_forget_all(view);
-    view_save(view, log);
-    replica_path_set_close(&writers.files);
+
+    if (rv == 0) {
+        if (view->tentative.low != 0)
+            view->tentative.high = replica_max(view->generations.stage, view->generations.newest);
+        rv = view_split_apply(&split, log);
+    }
+
+    replica_path_set_close(&selecting.writers.files);
     return rv;
 }
 
@@ -374,11 +296,10 @@ static int check_not_frozen(const struct view_change *change)
 static int find_outdated_base(struct view_change *change, struct replica_version *version)
 {
     const struct replica_map map = view_map(change->view);
-    uint64_t oldest = 0;
     int rv = check_not_frozen(change);
     if (rv == 0)
-        rv = view_select_read_change(change, &oldest);
-    if (rv == 0 && (oldest == 0 || !change->is_write || !change->has_base))
+        rv = view_change_read(change);
+    if (rv == 0 && (change->oldest == 0 || !change->is_write || !change->has_base))
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0)
         rv = replica_map_get(&map, &change->name, change->view->info.options.snapshot, version);
@@ -418,7 +339,6 @@ int replica_view_select_base(struct replica_view *view, struct replica_path path
     if (rv == 0 && ret_base != NULL)
         *ret_base = outline(&version.entry);
     replica_version_close(&version);
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
+    view_change_close(&change);
     return rv;
 }

@@ -113,14 +113,12 @@ int replica_view_unfinished_state(struct replica_view *view, struct replica_path
 static int is_superseded(struct replica_view *view, const struct replica_target_name *name, bool *ret_is)
 {
     struct view_change change = {.view = view, .name = *name};
-    uint64_t oldest;
 
-    int rv = view_select_read_change(&change, &oldest);
+    int rv = view_change_read(&change);
     if (rv == 0)
         rv = view_abandoned_is_superseded(&change, ret_is);
 
-    view_record_close(&change.newest);
-    view_record_close(&change.settled);
+    view_change_close(&change);
     return rv;
 }
 

@@ -5,7 +5,7 @@
 
 #include "replica/view_removals.h"
 #include "replica/view_unfinished.h"
-#include "view/view_select.h"
+#include "view/view_change.h"
 
 /* view_unfinished.c */
 

@@ -17,8 +17,8 @@
 #include "replica/view_aside.h"
 
 struct replica_view_leftover {
-    uint64_t snapshot;    /* the last one that their writer has seen */
-    uint64_t lost_n;      /* files that were dropped from them, because a part of their data exists nowhere */
+    uint64_t snapshot; /* the last one that their writer has seen */
+    uint64_t lost_n;   /* files that were dropped from them, because a part of their data exists nowhere */
     bool
         has_last_commit; /* The next commit that is requested counts as the writer's own, except for what it had inherited. */
     struct replica_id commit; /* their last automatic commit */

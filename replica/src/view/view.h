@@ -127,7 +127,7 @@ uint64_t view_limit_first_pending(struct replica_view *view, const struct replic
 
 /* The generations of the changes that a quota has refused (view_quota_removals.c). They are not stored. */
 struct view_refusal {
-    uint64_t low, high;  /* Removals of these may go ahead. */
+    uint64_t low, high; /* Removals of these may go ahead. */
 };
 /* Asks the hook whether an entry may replace another one, or NULL. Errors: QUOTA, CORRUPT, IO, NOMEM. */
 int view_quota_admit(struct replica_view *view, const struct replica_entry *entry,

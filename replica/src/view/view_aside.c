@@ -118,35 +118,38 @@ static int collect_object(struct aside_files *files, struct replica_view *view,
 
 /* A record stays at its path when its directory is moved whole. */
 static int collect_moved_path(struct aside_files *files, struct replica_view *view, uint64_t generation,
-                              char text[REPLICA_PATH_MAX + 1], struct replica_target_name *name)
+                              struct replica_target_name name)
 {
+    char text[REPLICA_PATH_MAX + 1];
+
     for (size_t i = 0; i < view->grafts_n && !REPLICA_MUTANT(LEFTOVER_DROP_GRAFTED); i++)
         if (view->grafts[i]->before >= generation && view->grafts[i]->generation <= view->generations.newest)
-            (void)view_graft_follow(view->grafts[i], text, &name->path);
-    return collect_path(files, view, name);
+            (void)view_graft_follow(view->grafts[i], text, &name.path);
+    return collect_path(files, view, &name);
+}
+
+struct collecting {
+    struct aside_files *files;
+    struct replica_view *view;
+    enum replica_target target;
+};
+
+static int collect_record(const struct replica_target_name *name, uint64_t generation, void *context)
+{
+    const struct collecting *collecting = context;
+
+    if (generation == collecting->view->generations.stage || name->target != collecting->target)
+        return 0;
+    if (name->target == REPLICA_TARGET_OBJECT)
+        return collect_object(collecting->files, collecting->view, name);
+    return collect_moved_path(collecting->files, collecting->view, generation, *name);
 }
 
 static int collect_targets(struct aside_files *files, struct replica_view *view, enum replica_target target)
 {
-    struct map_key first;
-
-    view_index_generation_key(view, view->generations.dirty_low, &first);
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generations.newest) {
-        const uint64_t generation = replica_u64_decode(scan.rest);
-        char text[REPLICA_PATH_MAX + 1];
-        struct replica_target_name name;
-
-        scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
-        if (scan.rv != 0 || generation == view->generations.stage || name.target != target)
-            continue;
-
-        if (target == REPLICA_TARGET_PATH)
-            scan.rv = collect_moved_path(files, view, generation, text, &name);
-        else
-            scan.rv = collect_object(files, view, &name);
-    }
-    return replica_scan_end(&scan);
+    struct collecting collecting = {.files = files, .view = view, .target = target};
+    return view_index_each(view, view->generations.dirty_low, view->generations.newest, collect_record,
+                           &collecting);
 }
 
 /* The view is read as it was at the end of that generation. */

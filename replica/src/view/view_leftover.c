@@ -218,7 +218,6 @@ int replica_view_leftover_drop_draft(struct replica_view *view, uint64_t draft, 
              name.text);
     view->leftover.lost_n++;
     replica_view_leftover_save(view, log);
-    view_lookup_forget_all(view);
     return replica_view_lost_forget_draft(view, draft, log, &records_n);
 }
 

@@ -4,7 +4,7 @@
  * disk may keep the one and lose the other. A record without its bytes can never be read nor committed: no
  * majority would ever hold them, and the view would be stuck for good. It was not synced, so nobody was
  * promised it; it goes as if the crash had taken it too. */
-#include "view/view.h"
+#include "view/view_undo.h"
 
 #include "replica/error.h"
 
@@ -55,23 +55,6 @@ static bool is_covered(struct top *top, const uint8_t *target, size_t n)
         top->covered = false;
     }
     return top->covered;
-}
-
-/* A move of a directory that the restart cut off: nothing of it was seen, and nothing will be. */
-static int forget_stage(struct replica_view *view, struct replica_kv_batch *log)
-{
-    struct map_key at;
-    bool left;
-    int rv;
-    if (view->generations.stage == 0)
-        return 0;
-    view_index_generation_key(view, view->generations.stage, &at);
-    rv = view_index_forget_records(view, &at, view->generations.stage, SIZE_MAX, log, &left);
-    if (rv == 0) {
-        view_generation_end_stage(view);
-        view_save(view, log);
-    }
-    return rv;
 }
 
 struct lost_record {
@@ -132,9 +115,14 @@ int replica_view_lost_forget(struct replica_view *view, struct replica_contents 
                              struct replica_kv_batch *log, size_t *ret_n)
 {
     struct forgetting forgetting = {.log = log};
-    uint64_t stage = view->generations.stage;
-    int rv = forget_stage(view, log);
+    const uint64_t stage = view->generations.stage;
     assert(view->move == NULL); /* a restart has cut off whatever was on its way */
+
+    /* Nothing of such a move was seen, and nothing will be. */
+    int rv = view_undo_stage(view, log);
+    if (rv == 0 && stage != 0)
+        view_save(view, log);
+
     view_lookup_forget_all(view);
     if (rv == 0)
         rv = each_lost(view, contents, stage, forget_lost, &forgetting);
@@ -184,7 +172,7 @@ int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, st
                                           .blob = {.kind = REPLICA_BLOB_DRAFT, .draft = draft}};
     struct map_key prefix, overlay;
     *ret_n = 0;
-    view->undone++;
+    view_undo_end(view);
     view_index_draft_key(view, draft, &prefix);
     struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
     while (replica_scan_next(&scan)) {
@@ -288,9 +276,7 @@ static int undo(struct undoing *undoing, const uint8_t *target, size_t n, uint64
     view_record_key(view, &name, &overlay);
     rv = view_record_newest(view, &overlay, view->generations.floor, view->generations.newest, &record);
     if (rv == 0 && record.generation == generation) {
-        view_index(view, &overlay, generation, &record.entry, false, undoing->log);
-        map_key_append_inverted(&overlay, generation);
-        replica_kv_batch_delete(undoing->log, overlay.bytes, overlay.size);
+        view_record_delete(view, &name, &record, undoing->log);
         (void)uncount(view, generation);
         if (name.target == REPLICA_TARGET_PATH && !record.tombstone)
             tell_name(undoing, name.path);
@@ -354,10 +340,7 @@ int replica_view_lost_undo_content(struct replica_view *view, const struct repli
     struct map_key named;
     int rv;
     view_index_content_key(view, content, &named);
-    if (view->move != NULL)
-        view->move->stale = true;
-    view->undone++;
-    view_lookup_forget_all(view);
+    view_undo_end(view);
     rv = undo_named(&undoing, &named);
     return rv != 0 || view->grafts_n == 0 ? rv : map_reference_each(&map, content, undo_moved, &undoing);
 }

@@ -435,15 +435,12 @@ int view_record_forget_dirty(struct replica_view *view, const struct replica_tar
                              struct replica_kv_batch *log)
 {
     struct view_record record = {.generation = view->generations.newest + 1};
-    struct map_key overlay, key;
+    struct map_key overlay;
     int rv;
     view_record_key(view, name, &overlay);
     while ((rv = view_record_newest(view, &overlay, view->generations.dirty_low - 1, record.generation - 1,
                                     &record)) == 0) {
-        view_index(view, &overlay, record.generation, &record.entry, false, log);
-        key = overlay;
-        map_key_append_inverted(&key, record.generation);
-        replica_kv_batch_delete(log, key.bytes, key.size);
+        view_record_delete(view, name, &record, log);
         view->info.dirty -= view->info.dirty > 0;
     }
     view_record_close(&record);

@@ -6,10 +6,10 @@
 #include "replica/error.h"
 #include "replica/journal.h"
 #include "replica/mutant.h"
+#include "view/view_undo.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 /* Release 0.6 had no rounds. It wrote 1 into a removal that might wait for a save, and 2 into one that was waiting
  * for an abandoned file. Both belong to this round. */
@@ -417,15 +417,8 @@ int view_removals_undo(struct replica_view *view, const struct replica_path_set 
     if (has_awaited_save(&view->removals, failed) && !REPLICA_MUTANT(ABANDONED_WITHOUT_REMOVALS))
         rv = view_removals_each(view, view->generations.newest, undo_removal, &undoing);
 
-    if (undoing.n > 0) {
-        if (view->move != NULL)
-            view->move->stale = true;
-        free(view->scan);
-        view->scan = NULL;
-        view->undone++;
-        view_lookup_forget_all(view);
-    }
-
+    if (undoing.n > 0)
+        view_undo_end(view);
     if (rv == 0)
         *ret_n = undoing.n;
     return rv;

@@ -4,6 +4,7 @@
 
 #include "replica/error.h"
 #include "replica/view_shared.h"
+#include "view/view_undo.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
@@ -253,10 +254,7 @@ int view_revert_file(struct replica_view *view, struct replica_path path, struct
     int rv = open_revert(view, path, &revert);
     if (rv == 0) {
         rv = revert_records(&revert, log);
-        if (view->move != NULL)
-            view->move->stale = true;
-        view->undone++;
-        view_lookup_forget_all(view);
+        view_undo_end(view);
     }
 
     close_revert(&revert);

@@ -16,6 +16,7 @@
 #include "replica/number.h"
 #include "replica/transaction.h"
 #include "view/view_trace.h"
+#include "view/view_undo.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
@@ -744,8 +745,7 @@ static int run_steps(struct salvage *salvage)
     if (rv != 0)
         return rv;
 
-    view->undone++;
-    view_lookup_forget_all(view);
+    view_undo_end(view);
     return view_index_count(view, view->generations.dirty_low, &view->info.dirty);
 }
 

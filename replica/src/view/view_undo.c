@@ -29,14 +29,17 @@ static bool is_outside(const struct replica_view *view, const struct replica_tar
            replica_bytes_compare(sub.text, sub.size, name->path.text, name->path.size) != 0;
 }
 
-/* Sets *has if a key with that prefix ends with a later generation. The keys of records have theirs inverted, and those of
- * indexes do not. */
-static int find_later(const struct undo *undo, const struct map_key *prefix, bool *has)
+enum key_kind { KEY_OF_RECORD, KEY_OF_INDEX };
+
+/* Sets *has if a key with that prefix ends with a later generation. */
+static int find_later(const struct undo *undo, const struct map_key *prefix, enum key_kind kind, bool *has)
 {
     struct replica_scan scan = MAP_SCAN(undo->view->views->log, *prefix, 8);
     while (!*has && replica_scan_next(&scan)) {
         uint64_t generation = map_key_number(&scan);
-        if (prefix->bytes[0] == 'x')
+
+        /* A record's key has its generation inverted, so that a seek finds the newest one first. */
+        if (kind == KEY_OF_RECORD)
             generation = ~generation;
         *has = generation > undo->high && generation != undo->view->generations.stage;
     }
@@ -50,10 +53,10 @@ static int find_later_below(const struct undo *undo, struct replica_path directo
 
     map_key_start(&prefix, 'x', &undo->view->info.options.id);
     map_key_append_path(&prefix, directory, (struct replica_path){"", 0});
-    const int rv = find_later(undo, &prefix, has);
+    const int rv = find_later(undo, &prefix, KEY_OF_RECORD, has);
 
     prefix.bytes[prefix.size - 1] = '/';
-    return rv != 0 ? rv : find_later(undo, &prefix, has);
+    return rv != 0 ? rv : find_later(undo, &prefix, KEY_OF_RECORD, has);
 }
 
 static int find_later_name(const struct undo *undo, const struct replica_id *object, bool *has)
@@ -62,7 +65,7 @@ static int find_later_name(const struct undo *undo, const struct replica_id *obj
 
     map_key_start(&prefix, 'N', &undo->view->info.options.id);
     map_key_append(&prefix, object->bytes, REPLICA_ID_SIZE);
-    return find_later(undo, &prefix, has);
+    return find_later(undo, &prefix, KEY_OF_INDEX, has);
 }
 
 static int is_needed(const struct undo *undo, const struct replica_target_name *name,
@@ -76,7 +79,7 @@ static int is_needed(const struct undo *undo, const struct replica_target_name *
 
     view_record_key(undo->view, name, &prefix);
     map_key_append(&prefix, "", 1);
-    const int rv = find_later(undo, &prefix, ret_is);
+    const int rv = find_later(undo, &prefix, KEY_OF_RECORD, ret_is);
 
     const bool is_creation =
         !record->tombstone && record->base_generation == 0 && replica_stamp_is_zero(&record->base);
@@ -89,8 +92,9 @@ static int is_needed(const struct undo *undo, const struct replica_target_name *
     return 0;
 }
 
-static int undo_record(const struct undo *undo, const struct replica_target_name *name, uint64_t generation)
+static int undo_record(const struct replica_target_name *name, uint64_t generation, void *context)
 {
+    const struct undo *undo = context;
     struct view_record record = {0};
     struct map_key key;
     bool stays = false;
@@ -99,38 +103,14 @@ static int undo_record(const struct undo *undo, const struct replica_target_name
     int rv = view_record_indexed(undo->view, &key, generation, &record);
     if (rv == 0)
         rv = is_needed(undo, name, &record, &stays);
-
-    if (rv == 0 && !stays) {
-        view_index(undo->view, &key, generation, &record.entry, false, undo->log);
-        map_key_append_inverted(&key, generation);
-        replica_kv_batch_delete(undo->log, key.bytes, key.size);
-    }
+    if (rv == 0 && !stays)
+        view_record_delete(undo->view, name, &record, undo->log);
 
     view_record_close(&record);
     return rv;
 }
 
-static int undo_records(const struct undo *undo)
-{
-    const struct replica_view *view = undo->view;
-    struct map_key first;
-
-    view_index_generation_key(view, view->generations.dirty_low, &first);
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= undo->high) {
-        const uint64_t generation = replica_u64_decode(scan.rest);
-        char text[REPLICA_PATH_MAX + 1];
-        struct replica_target_name name;
-
-        scan.rv = map_key_parse_target(scan.rest + 8, scan.rest_n - 8, text, &name);
-        if (scan.rv == 0)
-            scan.rv = undo_record(undo, &name, generation);
-    }
-    return replica_scan_end(&scan);
-}
-
-/* A directory that is on its way may have staged what is undone now. Its rename begins again. */
-static int forget_stage(struct replica_view *view, struct replica_kv_batch *log)
+int view_undo_stage(struct replica_view *view, struct replica_kv_batch *log)
 {
     struct map_key at;
     bool is_left;
@@ -140,10 +120,23 @@ static int forget_stage(struct replica_view *view, struct replica_kv_batch *log)
 
     view_index_generation_key(view, view->generations.stage, &at);
     const int rv = view_index_forget_records(view, &at, view->generations.stage, SIZE_MAX, log, &is_left);
+    if (rv != 0)
+        return rv;
+
     free(view->move);
     view->move = NULL;
     view_generation_end_stage(view);
-    return rv;
+    return 0;
+}
+
+void view_undo_end(struct replica_view *view)
+{
+    if (view->move != NULL)
+        view->move->stale = true;
+    free(view->scan);
+    view->scan = NULL;
+    view_lookup_forget_all(view);
+    view->undone++;
 }
 
 /* A later graft has cached the view as it was with the undone changes. */
@@ -165,19 +158,17 @@ int view_undo_up_to(struct replica_view *view, uint64_t high, struct replica_kv_
     assert(view->info.commit == REPLICA_COMMIT_NONE);
     assert(view->tentative.low == 0);
 
-    int rv = forget_stage(view, log);
+    /* A directory that is on its way may have staged what is undone now. */
+    int rv = view_undo_stage(view, log);
     if (rv == 0 && high < view->generations.newest)
         rv = view_index_next_generation(view, high + 1, &later);
     undo.has_later = later <= view->generations.newest;
     if (rv == 0)
-        rv = undo_records(&undo);
+        rv = view_index_each(view, view->generations.dirty_low, high, undo_record, &undo);
     undo_grafts(view, high, log);
 
-    view_lookup_forget_all(view);
-    free(view->scan);
-    view->scan = NULL;
+    view_undo_end(view);
     view_generation_select(view, 0);
-    view->undone++;
     view_save(view, log);
     return rv != 0 ? rv : view_index_count(view, view->generations.dirty_low, &view->info.dirty);
 }

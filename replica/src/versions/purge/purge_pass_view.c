@@ -6,7 +6,7 @@
 #include "versions/purge/purge.h"
 
 #include "replica/mutant.h"
-#include "view/view.h"
+#include "view/view_undo.h"
 
 struct overlay_scan {
     struct replica_purge_pass *pass;
@@ -18,10 +18,7 @@ struct overlay_scan {
 
 static void invalidate_readers(struct replica_view *view, struct replica_kv_batch *log)
 {
-    view->undone++;
-    if (view->move != NULL)
-        view->move->stale = true;
-    view_lookup_forget_all(view);
+    view_undo_end(view);
     view_save(view, log);
 }
 

@@ -85,12 +85,12 @@ struct remora_commit {
  * just being decided may succeed all the same. */
 int remora_commit(struct remora *remora, const struct remora_view *view, struct remora_commit *ret_commit);
 /* The same, but only if no other commit has changed a path that this one changes. CONFLICT: one has, and the view keeps
- * its changes. REFUSED: the node that the error names is too old. */
+ * its changes. */
 int remora_commit_if_unchanged(struct remora *remora, const struct remora_view *view,
                                struct remora_commit *ret_commit);
 void remora_commit_free(struct remora_commit *commit);
 /* Sets the message of this connection's later commits and group commits: UTF-8 text of at most 1024 bytes, which is
- * copied. NULL or "" removes it. Errors: INVALID; REFUSED (the node is too old for messages). */
+ * copied. NULL or "" removes it. Errors: INVALID. */
 int remora_set_message(struct remora *remora, const char *message);
 
 /* One rank of a group commit (docs/guides/training.md). */

@@ -66,7 +66,7 @@ void client_entry_pack(struct replica_buffer *out, const struct remora_entry *en
                            field_if(device, field_uint("minor", entry->minor))));
 }
 
-/* From the node. Missing keys leave zero, as an older node may not know them. */
+/* From the node. Missing keys leave zero. */
 
 /* A map read once: a listing has a thousand of them, and some twenty keys are looked up in each. */
 struct fields {

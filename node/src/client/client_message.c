@@ -8,29 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* An older node would ignore the parameter, and commit without the message. */
-static int check_node(struct remora *remora)
-{
-    struct replica_pack_reader features;
-    struct client_result result;
-    int code = client_result_of_call(remora, "node.info", NULL, &result);
-    if (code == 0 && !client_result_find(&result, "features", &features))
-        code = client_fail(remora, REPLICA_E_REFUSED,
-                           "the node runs a version of Remora that has no commit messages; upgrade it first");
-    client_result_close(&result);
-    return code;
-}
-
 int remora_set_message(struct remora *remora, const char *message)
 {
     const size_t n = message == NULL ? 0 : strlen(message);
     char *copy = NULL;
-    int code;
     if (n > REPLICA_MESSAGE_MAX || !json_is_text(message, n))
         return client_fail(remora, REPLICA_E_INVALID,
                            "a commit message must be UTF-8 text of at most %d bytes", REPLICA_MESSAGE_MAX);
-    if (n > 0 && (code = check_node(remora)) != 0)
-        return code;
     if (n > 0 && (copy = strdup(message)) == NULL)
         return client_fail(remora, REPLICA_E_NOMEM, "out of memory");
     free(remora->message);

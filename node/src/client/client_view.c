@@ -110,7 +110,7 @@ static int give_up_commit(struct remora *remora, const char *method, const struc
         code = remora_call(remora, method, NULL, 0, NULL, 0, &ret_result->bytes, &ret_result->n, NULL, NULL);
     } else {
         client_ahead_free(client_ahead_take(remora, method, NULL, 0));
-        /* An older node cannot undo it, and no node does while others wait for the same commit. */
+        /* The node does not undo it while others wait for the same commit. */
         remora->unanswered = code != 0;
         if (code == 0)
             code = client_fail(remora, REPLICA_E_CANCELLED, "view.commit: cancelled; nothing was committed");
@@ -154,12 +154,7 @@ int remora_commit(struct remora *remora, const struct remora_view *view, struct 
 int remora_commit_if_unchanged(struct remora *remora, const struct remora_view *view,
                                struct remora_commit *ret_commit)
 {
-    const int code = commit_view(remora, view, true, ret_commit);
-    return code == REPLICA_E_INVALID && strstr(remora_error(remora), "no such method") != NULL
-               ? client_fail(
-                     remora, REPLICA_E_REFUSED,
-                     "this node runs a version of Remora without conditional commits; upgrade it first")
-               : code;
+    return commit_view(remora, view, true, ret_commit);
 }
 
 void remora_commit_free(struct remora_commit *commit)

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Any, Literal, Union
 
-from .errors import Conflict, Invalid
+from .errors import Invalid
 from .tags import volume_of
 from .view import call
 
@@ -31,21 +31,13 @@ class BucketStatus:
     lost_files: int = 0  # files and earlier versions whose data could not be repaired
 
 
-def _encryption(socket: str, encrypt: bool) -> dict[str, Any]:
-    if encrypt and "safeguards" not in call(socket, "node.info").get("features", ()):
-        raise Conflict("the node runs a version of Remora that cannot encrypt buckets; upgrade it first")
-    return {"encrypt": True} if encrypt else {}
-
-
-def parameters(socket: str, choice: Choice, encrypt: bool) -> dict[str, Any]:
-    """Returns the parameters of volume.create and volume.clone. Fails if the node would ignore them."""
+def parameters(choice: Choice, encrypt: bool) -> dict[str, Any]:
+    """Returns the parameters of volume.create and volume.clone."""
     if choice is None:
-        return _encryption(socket, encrypt)
+        return {"encrypt": bool(encrypt)}
     if choice is not False and not isinstance(choice, str):
         raise Invalid(f"bucket must be a URL such as s3://BUCKET/PREFIX, or False, not {choice!r}")
-    if choice is not False and "buckets" not in call(socket, "node.info").get("features", ()):
-        raise Conflict("the node runs a version of Remora that has no buckets; upgrade it first")
-    return {"bucket": choice, **_encryption(socket, encrypt)}
+    return {"bucket": choice, "encrypt": bool(encrypt)}
 
 
 def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt: bool = False) -> BucketStatus:
@@ -56,8 +48,7 @@ def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt:
 
         volume.bucket("s3://acme-remora/weights", wait=True)
     """
-    wanted = _encryption(self._socket, encrypt)
-    status = call(self._socket, "volume.bucket", name=volume_of(self.name), url=url, wait=wait, **wanted)
+    status = call(self._socket, "volume.bucket", name=volume_of(self.name), url=url, wait=wait, encrypt=bool(encrypt))
     point_ms = status["recovery_point_ms"]
     return BucketStatus(
         url=status["url"],
@@ -69,6 +60,6 @@ def bucket(self: Volume, url: str | None = None, *, wait: bool = False, encrypt:
         recovery_point=None if point_ms is None else datetime.fromtimestamp(point_ms / 1000, timezone.utc),
         fenced=status["fenced"],
         error=status["error"],
-        encrypted=status.get("encrypted", False),
-        lost_files=status.get("lost_files", 0),
+        encrypted=status["encrypted"],
+        lost_files=status["lost_files"],
     )

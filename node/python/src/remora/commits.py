@@ -12,7 +12,7 @@ _log = logging.getLogger("remora")
 
 
 def warn_of_commit(volume: str, answer: dict[str, Any], in_group: bool = False) -> None:
-    """`answer` is the result of view.commit. Older nodes do not send these lists."""
+    """`answer` is the result of view.commit."""
     for path in answer.get("partial", ()):
         _log.warning("remora://%s/%s is published as far as it was written, although its writer was killed", volume, path)
     for path in answer.get("omitted", ()):

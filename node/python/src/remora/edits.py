@@ -79,11 +79,7 @@ class Edits:
                 raise error_at(errno.EEXIST, Place(volume, paths[0])) from None
             if problem.symbol == "CONFLICT":
                 raise OSError(errno.EEXIST, problem.strerror) from None
-            if problem.symbol != "REFUSED":
-                raise
-            # Programs that use mode x keep working during an upgrade.
-            _log.warning("mode x in remora://%s is not exclusive across nodes yet: %s", volume, problem.strerror)
-            answer = view.commit()
+            raise
         self._forget_exclusive(volume)
         return answer
 

@@ -81,8 +81,6 @@ def exception_of(symbol: str, message: str, path: str | None = None) -> OSError:
     if symbol in _ERRNOS:
         number = _ERRNOS[symbol]
         return OSError(number, os.strerror(number), path) if path is not None else OSError(number, message)
-    if symbol == "INVALID" and message.startswith(("view.commit_if: no such method", "tag.move: no such method")):
-        symbol, message = "REFUSED", "this node runs a version of Remora without conditional commits; upgrade it first"
     kind, number = _CLASSES.get(symbol, (Error, errno.EIO))
     error = kind(number, message)
     error.symbol = symbol

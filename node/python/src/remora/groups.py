@@ -45,10 +45,6 @@ def parameters(group: str | None, size: int | None, rank: int | None, timeout: f
 def _arrive(connection: Connection, view: bytes, params: dict[str, Any]) -> dict[str, Any]:
     try:
         return dict(connection.end(connection.begin("view.group_commit", {"view": view, **params}))[0])
-    except Invalid as problem:
-        if "no such method" in str(problem):
-            raise Invalid("the node on this machine is too old for group commits; upgrade and restart it") from None
-        raise
     except OSError:
         raise
     except BaseException:  # After an interrupt the connection stays open, and the rank would still count.
@@ -60,10 +56,7 @@ def _arrive(connection: Connection, view: bytes, params: dict[str, Any]) -> dict
 
 def _commit_mount(socket_path: str, view: bytes, params: dict[str, Any]) -> dict[str, Any]:
     """A mount's view survives a restart of the node, so its rank resumes the call until the group's timeout."""
-    try:
-        params = {**params, "published": call(socket_path, "view.group_state", view=view)["published"]}
-    except Invalid:  # The node is too old to resume a call.
-        return _arrive(connection_to(socket_path), view, params)
+    params = {**params, "published": call(socket_path, "view.group_state", view=view)["published"]}
     deadline = time.monotonic() + params.get("timeout_ms", TIMEOUT_MS) / 1000
     connection = connection_to(socket_path)
     while True:

@@ -5,8 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any, Callable, NamedTuple
 
-from .errors import Conflict, Invalid
-from .view import call
+from .errors import Invalid
 
 
 def _cache_time_ms(seconds: float) -> int:
@@ -34,18 +33,16 @@ def _follow_mode(follow: bool | str) -> str:
 class _Option(NamedTuple):
     key: str
     convert: Callable[[Any], object]  # Its result is false for the default.
-    ability: str  # A node that knows the option has this key in the answer of mount.list.
-    feature: str
 
 
 _OPTIONS = {
-    "shared": _Option("shared", bool, "can_share", "shared mounts"),
-    "cache_time": _Option("cache_time_ms", _cache_time_ms, "can_cache", "mounts with a cache time"),
-    "follow": _Option("follow", _follow_mode, "can_follow", "mounts that follow"),
-    "preload": _Option("preload", bool, "can_preload", "mounts that preload"),
-    "verify": _Option("verify", bool, "can_verify", "mounts that verify"),
-    "scratch": _Option("scratch", bool, "can_scratch", "scratch mounts"),
-    "timeout": _Option("read_timeout_ms", _timeout_ms, "can_wait", "mounts with a timeout"),
+    "shared": _Option("shared", bool),
+    "cache_time": _Option("cache_time_ms", _cache_time_ms),
+    "follow": _Option("follow", _follow_mode),
+    "preload": _Option("preload", bool),
+    "verify": _Option("verify", bool),
+    "scratch": _Option("scratch", bool),
+    "timeout": _Option("read_timeout_ms", _timeout_ms),
 }
 
 
@@ -58,13 +55,7 @@ def check_names(names: Iterable[str]) -> None:
             )
 
 
-def mount_parameters(socket_path: str, **arguments: object) -> dict[str, object]:
-    """Raises Invalid for a bad value, and Conflict if the node would ignore an option."""
+def mount_parameters(**arguments: object) -> dict[str, object]:
+    """Raises Invalid for a bad value."""
     values = {_OPTIONS[name]: _OPTIONS[name].convert(argument) for name, argument in arguments.items()}
-    chosen = {option: value for option, value in values.items() if value}
-
-    abilities = call(socket_path, "mount.list") if chosen else {}
-    for option in chosen:
-        if not abilities.get(option.ability):
-            raise Conflict(f"the node is too old for {option.feature}; upgrade it")
-    return {option.key: value for option, value in chosen.items()}
+    return {option.key: value for option, value in values.items() if value}

@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from datetime import timedelta
 from typing import TYPE_CHECKING, Any
 
-from .errors import Conflict, Indeterminate, Invalid, Unavailable
+from .errors import Indeterminate, Invalid, Unavailable
 from .tags import volume_of
 from .view import call
 
@@ -41,13 +41,8 @@ def is_url(name: str) -> bool:
     return re.match(r"(?!remora:)[a-z][a-z0-9]*://", name) is not None
 
 
-def _require_feature(socket: str) -> None:
-    if "origins" not in call(socket, "node.info").get("features", ()):
-        raise Conflict("the node runs a version of Remora that has no volumes with an origin; upgrade it first")
-
-
-def parameters(socket: str, interval: timedelta | None, include: Sequence[str] = (), **others: Any) -> dict[str, Any]:
-    """Returns the parameters of volume.create and volume.set. Fails if the node would ignore them."""
+def parameters(interval: timedelta | None, include: Sequence[str] = (), **others: Any) -> dict[str, Any]:
+    """Returns the parameters of volume.create and volume.set."""
     found = {key: value for key, value in others.items() if value not in (None, False)}
     if include:
         found["include"] = [include] if isinstance(include, str) else list(include)
@@ -55,8 +50,6 @@ def parameters(socket: str, interval: timedelta | None, include: Sequence[str] =
         if not isinstance(interval, timedelta) or (interval and interval < timedelta(seconds=1)):
             raise Invalid(f"refresh must be a timedelta of at least one second, or of 0 for none, not {interval!r}")
         found["refresh_ms"] = interval // timedelta(milliseconds=1)
-    if found:
-        _require_feature(socket)
     return found
 
 
@@ -120,11 +113,7 @@ def open_for_read(socket: str, name: str, path: str) -> bool:
 
 def resolve(socket: str, url: str, create: bool = False) -> tuple[str, str]:
     """Returns the volume's name, and the path in it."""
-    try:
-        found = call(socket, "volume.resolve", url=url, create=create)
-    except Invalid:
-        _require_feature(socket)
-        raise
+    found = call(socket, "volume.resolve", url=url, create=create)
     if create:
         await_listing(socket, found["name"], found["created"])
     return found["name"], found["path"]

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 from typing import Any
 
-from .errors import Invalid
 from .view import call
 
 _log = logging.getLogger("remora")
@@ -16,11 +15,7 @@ _mentioned: set[str] = set()  # A function that mounts in a loop gets one warnin
 
 def _warn(socket_path: str, method: str, what: str, **params: Any) -> bool:
     """Returns whether there are such changes."""
-    try:
-        mounts = call(socket_path, method, **params)["mounts"]
-    except Invalid:  # An older node does not know the method.
-        return False
-
+    mounts = call(socket_path, method, **params)["mounts"]
     for mount in mounts[:_MOUNTS_NAMED_MAX]:
         _log.warning("%s lacks %s", what, mount["text"])
     if len(mounts) > _MOUNTS_NAMED_MAX:

@@ -77,7 +77,7 @@ class Reference:
         self._pid = os.getpid()
         self._view = b""
         self._device: int | None = None  # The st_dev at which the view was last seen.
-        self._lock: io.FileIO | None = None  # A node of release 0.4 gives none.
+        self._lock: io.FileIO | None = None  # A borrowed mount has none.
         self._is_borrowed = False  # The mount is not temporary, and stays.
         self._is_users = False  # The node may be unable to mount and unmount the directory, so this process does.
         self._before = dependents.Activities.current()
@@ -90,10 +90,7 @@ class Reference:
         detached.commit(self._socket, self._volume)
 
         with contextlib.closing(Connection(self._socket)) as node:
-            listed = _call(node, "mount.list")
-            has_references = listed.get("can_reference", False)
-
-            self._is_borrowed = has_references and self._borrow(listed["mounts"])
+            self._is_borrowed = self._borrow(_call(node, "mount.list")["mounts"])
             has_joined = self._is_borrowed or self._create(node)
             if has_joined:
                 self._reload(node)
@@ -369,7 +366,7 @@ class Reference:
         return FileExistsError(
             errno.EEXIST,
             f"{self.path} already has a mount that {self._volume} cannot share; sharing needs the same "
-            "volume, options and user, and a node after release 0.4. `remora mounts` lists the mounts",
+            "volume, options and user. `remora mounts` lists the mounts",
         )
 
 

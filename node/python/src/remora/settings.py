@@ -5,8 +5,7 @@ from __future__ import annotations
 from datetime import timedelta
 from typing import Any, Literal, Union
 
-from .errors import Conflict, Invalid
-from .view import call
+from .errors import Invalid
 
 History = Union[timedelta, Literal["default"], None]
 Quota = Union[int, Literal["none"], None]
@@ -23,9 +22,8 @@ def _quota_bytes(quota: Quota) -> int:
     return quota
 
 
-def parameters(socket: str, history: History, free_history: bool | None, quota: Quota,
-               **switches: bool | None) -> dict[str, Any]:
-    """Returns the parameters for the settings that are not None. Fails if the node would ignore them."""
+def parameters(history: History, free_history: bool | None, quota: Quota, **switches: bool | None) -> dict[str, Any]:
+    """Returns the parameters for the settings that are not None."""
     found: dict[str, Any] = {}
     if isinstance(history, timedelta) and timedelta(0) <= history <= HISTORY_MAX:
         found["history_ms"] = history // timedelta(milliseconds=1)
@@ -35,12 +33,7 @@ def parameters(socket: str, history: History, free_history: bool | None, quota: 
         raise Invalid(f'history must be a timedelta of 0 to {HISTORY_MAX.days} days, or "default", not {history!r}')
     if free_history is not None:
         found["free_history"] = free_history
-    given = {key: value for key, value in switches.items() if value is not None}
-    found.update(given)
-    feature = "shared-tags" if "shared_tags" in given else "safeguards" if given else "versions"
+    found.update({key: value for key, value in switches.items() if value is not None})
     if quota is not None:
         found["quota"] = _quota_bytes(quota)
-        feature = "quotas"
-    if found and feature not in call(socket, "node.info").get("features", ()):
-        raise Conflict("the node runs a version of Remora that has no such volume settings; upgrade it first")
     return found

@@ -7,7 +7,7 @@ from datetime import datetime
 from typing import Any, Literal
 
 from .entries import LogEntry
-from .errors import Conflict, Invalid
+from .errors import Invalid
 from .view import call
 
 MESSAGE_MAX = 1024  # bytes
@@ -41,12 +41,10 @@ class CommitDetails:
     uid: int | None = None
 
 
-def message_parameters(socket: str, message: str) -> dict[str, Any]:
-    """Returns the parameters that give a commit this message. Fails if the node would refuse or ignore it."""
+def message_parameters(message: str) -> dict[str, Any]:
+    """Returns the parameters that give a commit this message. Fails if the node would refuse it."""
     if not isinstance(message, str) or len(message.encode(errors="replace")) > MESSAGE_MAX:
         raise Invalid(f"a commit message must be a str of at most {MESSAGE_MAX} bytes in UTF-8")
-    if message and "features" not in call(socket, "node.info"):
-        raise Conflict("the node runs a version of Remora that has no commit messages; upgrade it first")
     return {"message": message} if message else {}
 
 

@@ -115,7 +115,7 @@ class InPlace(io.RawIOBase):
 
 class Held(InPlace):
     """A file that is only read, in parts. The node keeps it open, so it keeps its version and its data through reloads and
-    the expiry of history. A node of an earlier release reads by path instead."""
+    the expiry of history."""
 
     def __init__(self, view: View, path: str) -> None:
         super().__init__(view, path, False)
@@ -130,12 +130,7 @@ class Held(InPlace):
         connection, view_id = self._view.attach()
         if view_id == self._view_id:
             return
-        try:
-            entry = self._view.call("fs.hold", path=self.name)[0]
-        except Invalid as problem:
-            if "no such method" not in str(problem):
-                raise
-            entry = {}
+        entry = self._view.call("fs.hold", path=self.name)[0]
         if self._entry and entry.get("content") != self._entry["content"]:
             if "handle" in entry:
                 connection.forget_file(entry["handle"])

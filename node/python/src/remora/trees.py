@@ -108,7 +108,7 @@ def clone(self: Volume, name: str, *, bucket: buckets.Choice = None, encrypt: bo
     with _source(self, self) as source:
         source_id = source.attach()[1]
         try:
-            call(self._socket, "volume.clone", source=source_id, name=name, **buckets.parameters(self._socket, bucket, encrypt))
+            call(self._socket, "volume.clone", source=source_id, name=name, **buckets.parameters(bucket, encrypt))
         except Gone:
             raise Indeterminate(f"the node stopped while it cloned to {name}; it deletes an incomplete clone when it restarts") from None
     return type(self)(name, self._socket)

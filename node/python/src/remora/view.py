@@ -25,7 +25,7 @@ from typing import Any, TypeVar
 from .commits import warn_of_commit
 from .changes import Collector
 from .connection import Connection
-from .errors import Gone, Indeterminate, Invalid, Reopening, Unavailable
+from .errors import Gone, Indeterminate, Reopening, Unavailable
 from .shutdown import program_handles_sigterm
 
 LIST_MAX = 1000  # The maximum number of entries in one reply.
@@ -235,13 +235,10 @@ class View:
     def _ask_to_keep(self, connection: Connection, view: bytes) -> None:
         # An ephemeral volume ends with its program, in whichever process the handle is.
         if self._label is None and self._warns and not self.options["volume"].startswith("ephemeral-"):
-            try:
-                self._label = connection.end(connection.begin("view.keep", {"view": view}))[0]["label"]
-                if not self._label:
-                    _log.warning("%s: the node will not keep this program's uncommitted files if it fails, because it keeps too "
-                                 "many others; `remora discard` lists them", self.options["volume"])
-            except Invalid:  # The node runs an earlier release.
-                self._label = ""
+            self._label = connection.end(connection.begin("view.keep", {"view": view}))[0]["label"]
+            if not self._label:
+                _log.warning("%s: the node will not keep this program's uncommitted files if it fails, because it keeps too "
+                             "many others; `remora discard` lists them", self.options["volume"])
 
     def requires_encryption(self) -> bool:
         """Whether the volume required encrypted storage when the view was opened."""

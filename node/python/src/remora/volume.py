@@ -138,7 +138,7 @@ class Volume(MissingInVolume):
             return Volume(name, path, root=root, is_url=True)
         if create_if_missing and "@" not in name:
             wanted = {} if version is None else {"version": version}
-            known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(path, bucket, encrypt))
+            known = call(path, "volume.create", name=name, if_missing=True, **wanted, **buckets.parameters(bucket, encrypt))
             if known.get("warning"):  # The volume is new, and a deleted one of this name can be restored.
                 warnings.warn(known["warning"], stacklevel=2)
         elif bucket is not None or encrypt:
@@ -192,7 +192,7 @@ class Volume(MissingInVolume):
             volume.commit(group=f"step-{step}")
         """
         writers.wait_for_dropped_files()
-        described = message_parameters(self._socket, message)
+        described = message_parameters(message)
         if params := groups.parameters(group, size, rank, timeout):
             if if_unchanged:
                 raise Invalid(errno.EINVAL, "a group commit cannot be conditional; omit `if_unchanged`")
@@ -413,7 +413,7 @@ class Volume(MissingInVolume):
                 batch.put_directory("checkpoints", "/run-7")
                 batch.put_file(io.BytesIO(b"done"), "/run-7/STATE")
         """
-        return BatchUpload(self._open_view, force, **message_parameters(self._socket, message))
+        return BatchUpload(self._open_view, force, **message_parameters(message))
 
     @method
     def remove_file(self, path: Path, recursive: bool = False) -> None:
@@ -565,9 +565,9 @@ class Volume(MissingInVolume):
 
             volume.configure(history=datetime.timedelta(days=1))
         """
-        wanted = settings.parameters(self._socket, history, free_history, quota, require_encryption=require_encryption,
+        wanted = settings.parameters(history, free_history, quota, require_encryption=require_encryption,
                                      audit=audit, shared_tags=shared_tags)
-        call(self._socket, "volume.set", name=self.name, **wanted, **origins.parameters(self._socket, refresh))
+        call(self._socket, "volume.set", name=self.name, **wanted, **origins.parameters(refresh))
 
     bucket = method(buckets.bucket)
     refresh = method(origins.refresh)
@@ -651,7 +651,7 @@ class Volume(MissingInVolume):
 
     def _attach(self, path: Path, options: dict[str, Any], use: Use) -> str:
         """Mounts the volume until `use` is closed, and returns the directory."""
-        chosen = mount_parameters(self._socket, **options)
+        chosen = mount_parameters(**options)
         sub = self._in_volume(self._mount_options.get("sub", ""))
         if self._is_url:
             origins.open_path(self._socket, self.name, sub, required=True)
@@ -684,10 +684,10 @@ class VolumeObjects:
         remora.Volume.objects.create("weights")
         """
         path = socket or default_socket()
-        wanted = {**settings.parameters(path, history, free_history, quota, require_encryption=require_encryption, audit=audit,
+        wanted = {**settings.parameters(history, free_history, quota, require_encryption=require_encryption, audit=audit,
                                         shared_tags=shared_tags),
-                  **buckets.parameters(path, bucket, encrypt)}
-        source = origins.parameters(path, refresh, include, origin=origin, profile=profile, anonymous=anonymous)
+                  **buckets.parameters(bucket, encrypt)}
+        source = origins.parameters(refresh, include, origin=origin, profile=profile, anonymous=anonymous)
         if source and origin is None:
             raise Invalid("`profile`, `anonymous`, `include` and `refresh` need `origin`")
         call(path, "volume.create", name=name, if_missing=allow_existing, version=version, **wanted, **source)

@@ -41,7 +41,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         FIELD(shared),
         .max = 1,
         .ability = "can_share",
-        .feature = "shared mounts",
     },
     {
         .key = "cache_time_ms",
@@ -54,7 +53,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         .usage = "=S",
         .expected = "a duration of at most 1h, such as 1s or 500ms",
         .ability = "can_cache",
-        .feature = "mounts with a cache time",
     },
     {
         .key = "commit",
@@ -81,7 +79,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         .usage = "[=warm]",
         .expected = "warm",
         .ability = "can_follow",
-        .feature = "mounts that follow",
     },
     {
         .key = "verify",
@@ -92,7 +89,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         FIELD(verifies),
         .max = 1,
         .ability = "can_verify",
-        .feature = "mounts that verify",
     },
     {
         .key = "preload",
@@ -103,7 +99,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         FIELD(preloads),
         .max = 1,
         .ability = "can_preload",
-        .feature = "mounts that preload",
     },
     {
         .key = "scratch",
@@ -114,7 +109,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         FIELD(scratch),
         .max = 1,
         .ability = "can_scratch",
-        .feature = "scratch mounts",
     },
     {
         /* `remora mount` takes it from the global --timeout, which accepts more than a mount does. */
@@ -129,7 +123,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         .usage = "=S",
         .expected = "a duration of at most 12h, such as 600 or 10m",
         .ability = "can_wait",
-        .feature = "mounts with a timeout",
     },
     {
         .key = "uid",
@@ -161,7 +154,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         FIELD(all_users),
         .max = 1,
         .ability = "can_serve_all",
-        .feature = "mounts for all users",
     },
     {
         .key = "supervised",
@@ -181,7 +173,6 @@ const struct mount_option MOUNT_OPTIONS[] = {
         FIELD(temporary),
         .max = 1,
         .ability = "can_reference",
-        .feature = "temporary mounts",
     },
     {0},
 };

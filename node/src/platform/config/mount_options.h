@@ -79,9 +79,7 @@ struct mount_option {
     const char *const *names; /* of the values from 0 to max, for a level or a choice */
     const char *usage;        /* what follows the name in a summary of the words, or NULL */
     const char *expected;     /* describes a value in an error; NULL for a switch */
-    /* An older node ignores the option. A node that knows it has this key in the answer of mount.list. */
-    const char *ability;
-    const char *feature; /* completes "the node is too old for" */
+    const char *ability;      /* a key that is true in the answer of mount.list, or NULL */
 };
 
 /* It ends with a row without a key. */

@@ -152,10 +152,8 @@ static void commit_view(struct api_call *call)
         .kind = GOSSIP_PEER_COMMIT, .view = call->view_id, .conditions = &committing->conditions};
     const struct gossip_peer_request mark = {
         .kind = GOSSIP_PEER_VIEW_EDIT, .view = call->view_id, .edit = mark_unpublished};
-    bool skip_busy; /* It has no effect: through this socket, every write is whole. */
     API_TASK (call) {
-        if (API_PARAMS(call, API_BOOL("skip_busy", &skip_busy),
-                       API_BOOL("automatic", &committing->is_automatic)) != 0 ||
+        if (API_PARAMS(call, API_BOOL("automatic", &committing->is_automatic)) != 0 ||
             api_message_read(call, &committing->message) != 0)
             return;
         committing->former_aside = replica_view_leftover_state(api_call_view(call))->directory;

@@ -55,8 +55,8 @@ static bool report_ready(void)
     return is_told;
 }
 
-/* The node closes the views unless some connection is attached to them. A node of an earlier release knows no
- * such call, and keeps them. Returns the connection, or NULL. */
+/* The node closes the views unless some connection is attached to them.
+ * Returns the connection, or NULL. */
 static struct remora *attach_views(const struct gateway_options *options)
 {
     struct remora *remora = NULL;

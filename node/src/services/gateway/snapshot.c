@@ -97,8 +97,8 @@ static int open_view(struct gateway_session *session, const struct s3_word *word
     return remora_view_open(session->remora, place.volume, place.sub, label, REMORA_READ_ONLY, ret_view);
 }
 
-static int read_times(struct gateway_session *session, const struct s3_word *word,
-                      const struct remora_view *view, struct gateway_times *ret_times)
+static int read_times(struct gateway_session *session, const struct remora_view *view,
+                      struct gateway_times *ret_times)
 {
     struct client_result result;
 
@@ -108,12 +108,6 @@ static int read_times(struct gateway_session *session, const struct s3_word *wor
     if (rv == 0 && gateway_times_read(&result, ret_times) != 0)
         rv = client_result_malformed(session->remora, "view.times");
     client_result_close(&result);
-
-    /* A node of release 0.6 has no such method. */
-    if (rv == REPLICA_E_INVALID) {
-        ret_times->kind = word->is_url ? GATEWAY_TIMES_ORIGIN : GATEWAY_TIMES_COMMITS;
-        return 0;
-    }
     return rv;
 }
 
@@ -139,7 +133,7 @@ static bool open_snapshot(struct gateway *gateway, struct gateway_opening *openi
                                    remora_error(opening->keeper->remora));
 
     if (rv == 0)
-        rv = read_times(opening->keeper, word, view, &opening->times);
+        rv = read_times(opening->keeper, view, &opening->times);
     if (rv == 0)
         return true;
     gateway_session_fail(opening->keeper, rv, ret_failure);

@@ -127,29 +127,18 @@ static const struct cli_value *find_cursor(const struct cli_pages *pages)
     return cli_value_bool(pages->page, "more") ? cursor : NULL;
 }
 
-static bool is_same_cursor(const struct cli_value *a, const struct cli_value *b)
-{
-    return a != NULL && b != NULL && a->packed.size == b->packed.size &&
-           memcmp(a->packed.data, b->packed.data, a->packed.size) == 0;
-}
-
 bool cli_call_page(struct cli *cli, struct cli_pages *pages, const struct field *params)
 {
     const struct cli_value *cursor = find_cursor(pages);
     struct cli_value *previous = pages->page;
-    bool is_repeated;
     if (pages->n > 0 && cursor == NULL)
         return false;
     pages->page = NULL;
     pages->error = cli_call_try(
         cli, pages->method, FIELDS(field_group(params), cli_value_field(pages->param, cursor)), &pages->page);
     pages->n++;
-    /* An older node ignores the cursor, and always sends the first page. */
-    is_repeated = pages->list != NULL && is_same_cursor(cursor, find_cursor(pages));
-    if (is_repeated)
-        cli_print_warn_more(pages->page, pages->list);
     cli_value_destroy(&previous);
-    return pages->error == 0 && !is_repeated;
+    return pages->error == 0;
 }
 
 int cli_call_pages_end(struct cli *cli, struct cli_pages *pages)

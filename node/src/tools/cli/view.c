@@ -51,16 +51,10 @@ int cli_view_each(struct cli *cli, const struct cli_view_query *query,
                   void (*visit)(void *context, const struct cli_value *view), void *context)
 {
     struct cli_pages pages = {.method = "view.list", .param = "after", .list = "views", .cursor = "view"};
-    struct replica_id last = {{0}}; /* no view has that id */
     while (cli_call_page(cli, &pages,
                          FIELDS(field_text("volume", query->volume), field_bool("sizes", query->sizes))))
-        CLI_EACH (view, pages.page, "views") {
-            const struct replica_id id = cli_value_id(view, "view");
-            if (replica_id_compare(&id, &last) <= 0) /* Ids ascend, but an older node may repeat some. */
-                continue;
-            last = id;
+        CLI_EACH (view, pages.page, "views")
             visit(context, view);
-        }
     cli_value_destroy(&pages.page);
     return pages.error;
 }

@@ -135,7 +135,7 @@ static bool shows_same_data(const struct cli_value *mount, const struct csi_attr
     struct origin_word word;
     if (attributes->url == NULL)
         return strcmp(cli_value_text(mount, "volume"), attributes->volume) == 0 &&
-               strcmp(csi_sharing_sub(mount), attributes->sub) == 0;
+               strcmp(cli_value_text(mount, "requested_sub"), attributes->sub) == 0;
     return origin_word_parse(attributes->url, &word) == NULL &&
            cli_path_join(word.url, attributes->sub, wanted, sizeof wanted) == 0 &&
            cli_path_join(cli_value_text(cli_value_get(mount, "origin"), "url"), cli_value_text(mount, "sub"),
@@ -199,11 +199,6 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
         return status;
     if (is_served && state != CSI_TARGET_UNMOUNTED)
         return compare_mount(call, mount, attributes);
-    const struct mount_option *unknown = cli_options_find_unknown(&attributes->options, call->answer);
-    if (unknown != NULL)
-        return csi_call_fail(call, CSI_FAILED_PRECONDITION,
-                             "the cache node of %s is too old for %s; upgrade it", call->options->machine,
-                             unknown->feature);
     if (attributes->url != NULL)
         status = resolve_url(call, request, attributes);
     if (status == CSI_OK)

@@ -44,13 +44,8 @@ uint64_t csi_sharing_key_of_mount(const struct cli_value *mount)
     /* A new volume may have the name of a deleted one. */
     if (mount == NULL || cli_value_bool(mount, "deleted"))
         return CSI_SHARING_NONE;
-    return hash_mount(cli_value_text(mount, "volume"), csi_sharing_sub(mount), cli_options_of_mount(mount));
-}
-
-const char *csi_sharing_sub(const struct cli_value *mount)
-{
-    /* A node of 0.4 reports only the result. */
-    return cli_value_text(mount, cli_value_has(mount, "requested_sub") ? "requested_sub" : "sub");
+    return hash_mount(cli_value_text(mount, "volume"), cli_value_text(mount, "requested_sub"),
+                      cli_options_of_mount(mount));
 }
 
 bool csi_sharing_suits(const struct csi_attributes *attributes, const struct node_mount_options *mounted)
@@ -119,7 +114,8 @@ static enum match match_mount(const struct csi_attributes *attributes, bool is_c
     /* The grant covers one volume, so the hash alone must not decide. */
     if (csi_sharing_key_of_mount(mount) != csi_sharing_key(attributes) ||
         strcmp(cli_value_text(mount, "volume"), attributes->volume) != 0 ||
-        strcmp(csi_sharing_sub(mount), attributes->sub) != 0 || !csi_sharing_suits(attributes, &mounted))
+        strcmp(cli_value_text(mount, "requested_sub"), attributes->sub) != 0 ||
+        !csi_sharing_suits(attributes, &mounted))
         return MATCH_NONE;
 
     if (wanted->gid == mounted.gid)

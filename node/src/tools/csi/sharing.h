@@ -13,8 +13,6 @@
 uint64_t csi_sharing_key(const struct csi_attributes *attributes);
 uint64_t csi_sharing_key_of_mount(const struct cli_value *mount);
 
-/* The sub-path with which an item of mount.list was mounted, before its symbolic links were resolved. */
-const char *csi_sharing_sub(const struct cli_value *mount);
 /* Whether a pod with the same attributes could have made a mount with these options, whatever its fsGroup. */
 bool csi_sharing_suits(const struct csi_attributes *attributes, const struct node_mount_options *mounted);
 

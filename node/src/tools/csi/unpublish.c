@@ -70,13 +70,6 @@ static enum csi_status fail_uncommitted(struct csi_call *call, const struct left
         leftover->volume, call->options->machine, reason, leftover->volume, leftover->label);
 }
 
-/* A node of release 0.4 does not set the changes of a failed group commit or conditional commit aside. */
-static bool would_publish_fragment(struct csi_call *call, const struct field *view)
-{
-    return csi_call_node(call, "view.group_state", view) == CSI_OK &&
-           cli_value_bool(call->answer, "fragment") && !cli_value_bool(call->answer, "sets_aside");
-}
-
 /* The node reports a conflict only if it cannot set the changes aside, because their snapshot has expired. The next round can. */
 static enum csi_status commit_leftover(struct csi_call *call, const struct field *view)
 {
@@ -103,8 +96,6 @@ static enum csi_status settle_views(struct csi_call *call, const char *path, con
         }
         if (failure[0] != '\0')
             return fail_uncommitted(call, &leftover, failure);
-        if (would_publish_fragment(call, view))
-            return fail_uncommitted(call, &leftover, "their group commit or conditional commit has failed");
         if (commit_leftover(call, view) != CSI_OK && call->error != REMORA_E_NOTFOUND)
             return fail_uncommitted(call, &leftover, call->text);
     }
@@ -203,8 +194,6 @@ static enum csi_status commit_kept(struct csi_call *call, const struct cli_value
         call, "view.commit", FIELDS(field_id("view", view.bytes), field_bool("automatic", true)));
     if (status != CSI_OK)
         return call->error == REMORA_E_NOTFOUND ? CSI_OK : fail_kept(call, call->text);
-    if (cli_value_bool(call->answer, "deferred")) /* only from a node of 0.6 */
-        return fail_kept(call, "the commit waits for a file that another pod is rewriting");
     return CSI_OK;
 }
 

@@ -329,7 +329,7 @@ static void play_commits(struct script *script)
     send_bytes(script, &message, -1);
     answer_error(script, "BUSY", "the commit is being decided");
     (void)play_given_up(script);
-    answer_error(script, "INVALID", "view.cancel: no such method");
+    answer_error(script, "REFUSED", "other clients wait for this commit");
 }
 
 static int give_up(void *context, uint64_t bytes, uint64_t total)
@@ -341,7 +341,7 @@ static int give_up(void *context, uint64_t bytes, uint64_t total)
 }
 
 /* Who gives up a commit learns what became of it: it will not happen; or it was done just then, and its answer came
- * first; or an older node cannot tell. */
+ * first; or the node cannot take it back. */
 static void test_given_up_commits(void **state)
 {
     struct script script;

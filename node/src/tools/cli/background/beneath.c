@@ -83,8 +83,8 @@ static void examine_mount(struct survey *survey, const struct cli_value *mount)
     const char *path = cli_value_text(mount, "path");
     int64_t since_ms = (int64_t)cli_value_number(mount, "since_ms");
 
-    /* An older node does not tell the time. And nobody meant to save to a volume that is read-only. */
-    if (since_ms == 0 || cli_value_bool(mount, "read_only"))
+    /* Nobody meant to save to a volume that is read-only. */
+    if (cli_value_bool(mount, "read_only"))
         since_ms = INT64_MAX;
 
     if (cli_value_bool(mount, "lent"))

@@ -93,9 +93,6 @@ static int ask_node(struct invite *invite)
     if (code != 0)
         return code;
 
-    if (!cli_value_has(invite->info, "revoked"))
-        return cli_fail(CLI_REFUSED, "the node has release %s, which cannot invite; upgrade it",
-                        cli_value_label(invite->info, "version"));
     if (!cli_value_has(invite->info, "cluster"))
         return cli_fail(CLI_UNAVAILABLE, "the node is not in a cluster yet: %s",
                         cli_value_label(invite->info, "waiting"));

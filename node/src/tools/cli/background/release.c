@@ -19,7 +19,7 @@ struct background_release background_release_find(struct cli *cli, const struct 
     struct cli_value *info = NULL;
     const char *number = state->release;
 
-    /* The node knows better than the record, which releases up to 0.6 do not write. */
+    /* The node knows better than the record. */
     if (is_running && cli->remora != NULL && cli_call_try(cli, "node.info", NULL, &info) == 0)
         number = cli_value_label(info, "version");
 

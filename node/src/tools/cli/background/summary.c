@@ -127,11 +127,10 @@ static bool is_control_member(const struct background_summary *summary, const st
     if (cli_value_count(member, "roles") == 0)
         return false;
 
-    /* A replacement often has the name of the node that it replaces. Release 0.5 lists only the names. */
-    const bool has_ids = cli_value_has(summary->cluster, "control_stores");
-    const char *own = cli_value_label(member, has_ids ? "store" : "name");
+    /* A replacement often has the name of the node that it replaces. */
+    const char *own = cli_value_label(member, "store");
 
-    CLI_EACH (item, summary->cluster, has_ids ? "control_stores" : "control")
+    CLI_EACH (item, summary->cluster, "control_stores")
         if (strcmp(cli_value_label(item, NULL), own) == 0)
             return true;
     return false;
@@ -353,7 +352,7 @@ int background_summary_gather(struct cli *cli, struct background_summary *summar
         return code;
     find_problems(summary);
 
-    /* An older node does not know the method. */
+    /* The summary is still of use without the losses. */
     (void)cli_call_bare(cli->remora, "node.losses", NULL, -1, &summary->losses);
 
     /* The other calls would wait for the cluster. */

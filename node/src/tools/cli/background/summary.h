@@ -21,7 +21,7 @@ struct background_summary {
 
     struct cli_value *info, *cluster, *mounts; /* node.info, cluster.status and mount.list */
     struct cli_value *members;                 /* cluster.members, or NULL outside of a cluster */
-    struct cli_value *losses;                  /* node.losses, or NULL for an older node */
+    struct cli_value *losses;                  /* node.losses, or NULL if that call has failed */
     struct background_topic problems;          /* why the node is not working */
     struct background_topic only_here;
     struct background_topic stale_tokens; /* tokens.h fills it. */

@@ -65,10 +65,6 @@ static void describe_replacement(const struct background_summary *summary, struc
     }
     background_summary_add(topic, "0 node failures for now: an offline storage node " REPLACED_LATER);
 
-    /* A node of release 0.5 identifies the voters only by their names. */
-    if (!cli_value_has(cli_value_first(summary->degraded, "voters"), "store"))
-        return;
-
     add_voters(summary, true, &list);
     add_voters(summary, false, &list);
     if (!list.is_cut && list.n == cli_value_count(summary->degraded, "voters"))

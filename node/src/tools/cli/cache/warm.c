@@ -42,9 +42,7 @@ static void tell_warm(const struct cli *cli, const struct cli_value *answer)
     const uint64_t files = cli_value_number(answer, "files"),
                    missing_bytes = cli_value_number(answer, "missing");
     const char *all = CLI_SIZE(cli_value_number(answer, "bytes")), *missing = CLI_SIZE(missing_bytes);
-    /* Older nodes do not count the bytes that they receive. */
-    const char *fetched =
-        cli_value_has(answer, "fetched") ? CLI_SIZE(cli_value_number(answer, "fetched")) : missing;
+    const char *fetched = CLI_SIZE(cli_value_number(answer, "fetched"));
     warn_of_links(answer);
     if (missing_bytes == 0)
         cli_say(cli, "%llu %s, %s: already local%s", (unsigned long long)files,

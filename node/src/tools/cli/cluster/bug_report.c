@@ -316,7 +316,7 @@ static void add_node(struct report *report, struct cli *cli)
     add_answer(report, cli, "members", "cluster.members");
     add_answer(report, cli, "mounts", "mount.list");
 
-    /* A node of release 0.6 has no such method. */
+    /* A report without these sections is better than none. */
     (void)cli_call_try(cli, "node.report", NULL, &answer);
     add_section(report, "settings", cli_value_get(answer, "settings"));
     add_metrics(report, cli_value_text(answer, "metrics"));

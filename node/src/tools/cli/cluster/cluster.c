@@ -219,7 +219,6 @@ static void print_log(const struct cli_value *map)
 
 static void print_dials_only(const struct cli_value *status)
 {
-    const char *older = cli_value_label(status, "upgrade_needed");
     size_t n = 0;
 
     CLI_EACH (node, status, "dials_only") {
@@ -237,8 +236,6 @@ static void print_dials_only(const struct cli_value *status)
             printf("storage node %s gets no volumes, because the other nodes cannot connect to it; open its "
                    "ports, and check its --advertise\n",
                    cli_value_label(node, "name"));
-    if (older[0] != '\0')
-        printf("storage node %s cannot serve this node, which only dials out; upgrade that node\n", older);
 }
 
 static void print_status(const struct cli_value *status)

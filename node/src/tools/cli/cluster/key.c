@@ -347,11 +347,6 @@ static int report_revocation(const struct cli *cli, const struct target *target,
             CLI_INDETERMINATE,
             "these nodes have not confirmed the revocation yet: %s; repeat the command to check again",
             nodes);
-    if (join_nodes(result, "outdated", nodes) > 0)
-        code = cli_fail(CLI_FAILED,
-                        "these nodes run an older version of Remora and still accept the credential: %s; "
-                        "upgrade or stop them",
-                        nodes);
     return code;
 }
 

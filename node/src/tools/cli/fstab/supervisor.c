@@ -131,8 +131,8 @@ static int offer_mount(struct supervisor *supervisor)
     struct mount_words words = supervisor->request->words;
     struct cli *cli = &supervisor->cli;
 
-    int code = cli_mount_require(cli, &words.options);
-    if (code == 0 && words.url[0] != '\0')
+    int code = 0;
+    if (words.url[0] != '\0')
         code = cli_resolve_mount(cli, &words);
     if (code != 0)
         return code;

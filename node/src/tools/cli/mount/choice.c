@@ -188,7 +188,7 @@ int cli_choice_view(struct cli *cli, const char *word, char ret_label[CLI_VIEW_T
     if (code != 0)
         return code;
     error = cli_call_try(cli, "mount.list", NULL, &choice.mounts);
-    if (error == 0 || error == REPLICA_E_INVALID) /* An older node has no mounts. */
+    if (error == 0)
         error = cli_view_each(cli, &query, consider, &choice);
     if (is_discard(&choice) && (error == 0 || error == REMORA_E_NOTFOUND) &&
         choice.used.n + choice.unused.n == 0)

@@ -71,7 +71,7 @@ static int tell_failure(struct cli *cli, int error)
                     remora_error(cli->remora));
 }
 
-bool cli_group_state(struct cli *cli, const struct remora_view *view, struct cli_group_state *ret_state)
+int cli_group_state(struct cli *cli, const struct remora_view *view, struct cli_group_state *ret_state)
 {
     struct cli_value *state = NULL;
     const int error =
@@ -79,7 +79,7 @@ bool cli_group_state(struct cli *cli, const struct remora_view *view, struct cli
     *ret_state = (struct cli_group_state){.published = cli_value_number(state, "published"),
                                           .is_fragment = cli_value_bool(state, "fragment")};
     cli_value_destroy(&state);
-    return error == 0;
+    return error;
 }
 
 /* Returns an error of remora.h. */
@@ -113,22 +113,23 @@ static int await_restart(struct cli *cli, struct remora_group *group, uint64_t d
                     group->name);
 }
 
-/* The rank outlasts restarts of its node, unless that node is too old to resume a call. 0 or an exit code. */
+/* The rank outlasts restarts of its node. Returns 0 or an exit code. */
 static int commit_rank(struct cli *cli, struct remora_group *group, struct remora_commit *ret_commit)
 {
     const uint64_t deadline_ms =
         node_now_ms() + (group->timeout_ms > 0 ? group->timeout_ms : CLIENT_GROUP_TIMEOUT_MS);
     struct cli_group_state before;
-    const bool is_resumable = cli_group_state(cli, &cli->view, &before);
+    const int rv = cli_group_state(cli, &cli->view, &before);
+    if (rv != 0)
+        return cli_call_fail(cli, rv, NULL);
+
     for (bool resumes = false;; resumes = true) {
         const int error = arrive(
-            cli, group,
-            is_resumable ? FIELDS(field_uint("published", before.published), field_bool("resume", resumes))
-                         : NULL,
+            cli, group, FIELDS(field_uint("published", before.published), field_bool("resume", resumes)),
             ret_commit);
         if (error == 0)
             return 0;
-        if (!is_resumable || cli_interrupted() || (error != REPLICA_E_AGAIN && !remora_is_lost(cli->remora)))
+        if (cli_interrupted() || (error != REPLICA_E_AGAIN && !remora_is_lost(cli->remora)))
             return tell_failure(cli, error);
         const int code = await_restart(cli, group, deadline_ms);
         if (code != 0)

@@ -13,7 +13,7 @@ struct cli_group_state {
     uint64_t published; /* the number of group commits that the view has completed */
     bool is_fragment;   /* Its changes belong to a group commit or a conditional commit that failed. */
 };
-/* Returns false, and a state of zeros, if the node is too old or does not answer. It prints nothing. */
-bool cli_group_state(struct cli *cli, const struct remora_view *view, struct cli_group_state *ret_state);
+/* Returns 0, or an error of remora.h with a state of zeros. It prints nothing. */
+int cli_group_state(struct cli *cli, const struct remora_view *view, struct cli_group_state *ret_state);
 
 #endif

@@ -95,22 +95,6 @@ bool cli_mount_warn(const struct cli_value *result)
     return text[0] != '\0';
 }
 
-int cli_mount_require(struct cli *cli, const struct node_mount_options *options)
-{
-    struct cli_value *list = NULL;
-
-    if (cli_options_find_unknown(options, NULL) == NULL)
-        return 0;
-
-    const int code = cli_call_method(cli, "mount.list", NULL, &list);
-    const struct mount_option *unknown = cli_options_find_unknown(options, list);
-    cli_value_destroy(&list);
-
-    if (code == 0 && unknown != NULL)
-        return cli_fail(CLI_REFUSED, "the node is too old for %s; upgrade it", unknown->feature);
-    return code;
-}
-
 static int try_view(struct cli *cli, const char *volume, unsigned flags)
 {
     struct remora_view view;
@@ -475,8 +459,6 @@ int cli_verb_mount(struct cli *cli)
         code = read_options(cli, &target.options);
     if (code == 0)
         code = cli_connect(cli);
-    if (code == 0)
-        code = cli_mount_require(cli, &target.options);
     if (code == 0)
         code = make_directory(cli, &target);
 

@@ -17,7 +17,5 @@ bool cli_mount_warn(const struct cli_value *result);
 /* The node has just denied a view or mount that could be written to: says why, and the advice if it would do as a read-only
  * one. Returns the exit code. */
 int cli_mount_fail_denied(struct cli *cli, const char *volume, const char *advice);
-/* Fails if the node is too old for these options, which it would ignore. Returns 0 or an exit code. */
-int cli_mount_require(struct cli *cli, const struct node_mount_options *options);
 
 #endif

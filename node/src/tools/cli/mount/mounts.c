@@ -34,7 +34,6 @@ static void read_follow(const struct cli_value *mount, char cell[CELL_TEXT])
     append(cell, ", ", cli_value_label(mount, "follow_state"));
 }
 
-/* An older node does not count the voters. */
 static bool lacks_quorum(const struct cli_value *mount)
 {
     const uint64_t voters = cli_value_number(mount, "voters");

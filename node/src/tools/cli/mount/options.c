@@ -39,15 +39,3 @@ struct node_mount_options cli_options_of_mount(const struct cli_value *mount)
     }
     return options;
 }
-
-const struct mount_option *cli_options_find_unknown(const struct node_mount_options *options,
-                                                    const struct cli_value *list)
-{
-    MOUNT_OPTIONS_EACH (option) {
-        if (option->ability == NULL || mount_options_is_default(options, option))
-            continue;
-        if (!cli_value_bool(list, option->ability))
-            return option;
-    }
-    return NULL;
-}

@@ -17,9 +17,4 @@ struct field cli_options_field(const struct node_mount_options *options, struct 
 /* Returns the options of an item of mount.list. */
 struct node_mount_options cli_options_of_mount(const struct cli_value *mount);
 
-/* Returns an option that is set but that the node would ignore, or NULL. list: the node's answer to
- * mount.list, or NULL for a node without any abilities. */
-const struct mount_option *cli_options_find_unknown(const struct node_mount_options *options,
-                                                    const struct cli_value *list);
-
 #endif

@@ -28,9 +28,7 @@ int cli_pending_publish(struct cli *cli, const char *volume, const char *path, c
 
     const int error = cli_call_try(cli, commits ? "mount.publish" : "mount.pending",
                                    FIELDS(field_text("volume", volume), field_text("path", path)), &answer);
-
-    /* An older node does not know the method. */
-    if (error != 0 && error != REPLICA_E_INVALID)
+    if (error != 0)
         return cli_call_fail(cli, error, volume);
 
     warn_of_mounts(answer, what);

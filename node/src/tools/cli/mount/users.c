@@ -193,9 +193,6 @@ bool cli_users_find(const struct cli_value *mount, pid_t node, char ret_user[CLI
                             .own_namespace = find_namespace(getpid()),
                             .node_namespace = find_namespace(node)};
 
-    /* An older node does not tell the device. */
-    if (search.device == 0)
-        search.device = cli_table_find_device(cli_value_text(mount, "path"));
     if (search.device == 0)
         return false;
 

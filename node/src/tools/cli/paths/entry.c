@@ -39,13 +39,7 @@ int cli_entry_resolve(struct cli *cli, const char *path, struct remora_entry *re
     int error = remora_resolve(cli->remora, &cli->view, path, ret_entry);
     if (error != 0)
         return cli_call_fail(cli, error, cli_path_shown(path));
-    if (ret_entry->kind != REMORA_SYMLINK)
-        return 0;
-    remora_entry_free(ret_entry);
-    return cli_fail(CLI_REFUSED,
-                    "%s is a symbolic link, and the running node is too old to follow it; restart the node "
-                    "with the installed version",
-                    path);
+    return 0;
 }
 
 /* As lstat(2): follows the links in the parent of path. */

@@ -3,11 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of nodes that do not tell: their list of changes, the longest change of a file, and the longest file. */
-#define CHANGES_SIZE ((uint64_t)64 << 20)
-#define CHANGE_SIZE  116
-#define FILE_SIZE    ((uint64_t)1 << 40)
-
 #define SMALL      256 /* bytes of a file that travels in its entry */
 #define NAMED_SIZE 8   /* around a name or a value in a record */
 
@@ -20,10 +15,6 @@ int cli_put_limits(struct cli *cli, struct cli_put_limits *ret_limits)
 {
     struct cli_value *limits = NULL;
     const int error = cli_call_try(cli, "view.limits", FIELDS(field_id("view", cli->view.id)), &limits);
-    *ret_limits =
-        (struct cli_put_limits){CHANGES_SIZE, CHANGE_SIZE, UINT64_MAX, UINT64_MAX, FILE_SIZE, UINT64_MAX};
-    if (error == REPLICA_E_INVALID) /* there is no such method */
-        return 0;
     if (error != 0)
         return cli_call_fail(cli, error, NULL);
     *ret_limits = (struct cli_put_limits){

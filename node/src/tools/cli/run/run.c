@@ -198,15 +198,11 @@ static int open_place(struct run *run, size_t at)
 {
     struct run_place *place = &run->places[at];
 
-    int code = cli_mount_require(run->cli, &place->words.options);
-    if (code != 0)
-        return code;
-
     /* The view comes first, so :create adds no second wait for the voters of an existing volume. */
     label_place(run, at);
     int error = open_view(run->cli, place);
     if (place->words.creates && (error == REPLICA_E_NOTFOUND || error == REPLICA_E_DELETED)) {
-        code = create_if_missing(run->cli, place->words.name);
+        const int code = create_if_missing(run->cli, place->words.name);
         if (code != 0)
             return code;
         error = open_view(run->cli, place);
@@ -390,7 +386,7 @@ static int publish(struct run *run, const struct run_place *place)
     char what[sizeof place->words.volume + 16];
     snprintf(what, sizeof what, "%s: published", place->words.volume);
     struct cli_group_state group;
-    if (cli_group_state(run->cli, &place->view, &group) && group.is_fragment)
+    if (cli_group_state(run->cli, &place->view, &group) == 0 && group.is_fragment)
         return cli_fail(CLI_FAILED,
                         "%s: the program's last group commit or conditional commit has failed, so its "
                         "changes may be an incomplete checkpoint, or overwrite those of another writer",

@@ -5,24 +5,11 @@
 
 #include <string.h>
 
-/* An older node would ignore --encrypt. */
-static int connect_to_node(struct cli *cli)
+int cli_bucket_check_options(const struct cli *cli)
 {
-    const int code = cli_connect(cli);
-    return code != 0 || !cli_flag(cli, "encrypt")
-               ? code
-               : cli_settings_require_feature(cli, "safeguards", "encrypted buckets");
-}
-
-int cli_bucket_check_options(struct cli *cli)
-{
-    int code;
-    if (cli_text(cli, "bucket") == NULL)
-        return cli_flag(cli, "encrypt") ? connect_to_node(cli) : 0;
-    if (cli_flag(cli, "no-bucket"))
+    if (cli_text(cli, "bucket") != NULL && cli_flag(cli, "no-bucket"))
         return cli_fail(CLI_REFUSED, "--bucket and --no-bucket cannot be combined");
-    code = connect_to_node(cli);
-    return code != 0 ? code : cli_settings_require_feature(cli, "buckets", "buckets");
+    return 0;
 }
 
 struct field cli_bucket_field(const struct cli *cli)
@@ -121,7 +108,7 @@ static void print_bucket(const struct cli *cli, const struct cli_value *status)
 
 int cli_verb_volume_bucket(struct cli *cli)
 {
-    const int code = connect_to_node(cli);
+    const int code = cli_connect(cli);
     if (code != 0)
         return code;
     cli_progress_begin(&cli->progress, "upload", 0, cli_flag(cli, "wait") && cli->terminal && !cli->quiet);

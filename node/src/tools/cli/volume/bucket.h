@@ -4,8 +4,8 @@
 
 #include "tools/cli/cli.h"
 
-/* Connects, and fails if the options contradict each other or the node would ignore them. Returns 0 or an exit code. */
-int cli_bucket_check_options(struct cli *cli);
+/* Fails if the options contradict each other. Returns 0 or an exit code. */
+int cli_bucket_check_options(const struct cli *cli);
 /* The parameter `bucket` of a new volume. */
 struct field cli_bucket_field(const struct cli *cli);
 /* Prints the lines of `volume info` for the bucket of a volume, if it has one. */

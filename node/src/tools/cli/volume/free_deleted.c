@@ -126,7 +126,7 @@ int cli_free_deleted(struct cli *cli, const char *name)
         return cli_fail(CLI_REFUSED, "--deleted takes neither --dry-run nor --history; `remora volume info "
                                      "--space` shows what deleted volumes hold");
 
-    int code = cli_settings_require_feature(cli, "free-deleted", "--deleted");
+    int code = cli_connect(cli);
     if (code == 0)
         code = select_volumes(cli, name, &selection);
     if (code == 0)

@@ -17,7 +17,6 @@ struct fsck {
     bool keeps; /* this node votes for the volume: all of it must be here */
     bool checks_bucket;
     struct cli_fsck_bucket bucket;
-    bool may_have_tags;    /* False for an older node, which has no tag.list. */
     struct cli_ids seen;   /* contents, by the first half of their ids */
     uint64_t files, bytes; /* well in the end */
     uint64_t absent;       /* files that are not here, and need not be */
@@ -142,7 +141,6 @@ static int find_kept(struct fsck *fsck)
     fsck->keeps = cli_value_bool(info, "kept");
     fsck->checks_bucket = !cli_flag(cli, "local") && cli_value_has(info, "bucket") &&
                           cli_value_get(info, "bucket")->type == REPLICA_PACK_MAP;
-    fsck->may_have_tags = cli_value_count(info, "features") > 0;
     cli_value_destroy(&info);
     return code;
 }
@@ -208,7 +206,7 @@ static int run(struct cli *cli, const char *path, bool all)
         return code;
     cli_print_list(cli, NULL, "damaged");
     code = verify_below(&fsck, path);
-    if (code == 0 && path[0] == '\0' && fsck.may_have_tags)
+    if (code == 0 && path[0] == '\0')
         code = cli_tag_each(cli, cli->args.words[0], verify_tag, &fsck);
     if (code == 0 && fsck.checks_bucket)
         code = cli_fsck_bucket_run(cli, path, !all, &fsck.bucket);

@@ -34,7 +34,7 @@ int cli_origin_parse(struct cli *cli, struct cli_origin_options *ret_options)
     int code = parse_interval(cli_text(cli, "refresh"), &refresh_ms);
     if (code != 0 || !ret_options->is_given)
         return code;
-    code = cli_settings_require_feature(cli, "origins", "volumes with an origin");
+    code = cli_connect(cli);
     if (code == 0 && cli_flag(cli, "trust"))
         code = cli_key_find(cli, cli_text(cli, "trust"), &ret_options->trust);
     if (code == 0 && cli_flag(cli, "distrust"))

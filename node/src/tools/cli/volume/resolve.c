@@ -111,9 +111,7 @@ static int resolve_url(struct cli *cli, const char *url, enum creation creation,
 {
     const bool creates = creation != CREATION_NEVER && !cli_flag(cli, "local");
 
-    int code = cli_settings_require_feature(cli, "origins", "s3:// and hf:// URLs");
-    if (code == 0)
-        code = cli_call_method(cli, "volume.resolve",
+    int code = cli_call_method(cli, "volume.resolve",
                                FIELDS(field_text("url", url), field_bool("create", creates),
                                       field_bool("optional", creation == CREATION_OPTIONAL)),
                                answer);

@@ -11,15 +11,14 @@
 
 #define HISTORY_DAYS_MAX 36500 /* the node's limit, checked here for a message that names the option */
 
-/* In the order of their features: a node that has one feature has all earlier ones. */
 static const struct {
-    const char *option, *key, *feature;
+    const char *option, *key;
     const char *label, *on, *off; /* as `volume info` shows the switch */
 } SWITCHES[CLI_SETTINGS_SWITCHES] = {
-    {"free-history", "free_history", "versions", "free history", "on", "off"},
-    {"require-encryption", "require_encryption", "safeguards", "encryption", "required", "optional"},
-    {"audit", "audit", "safeguards", "audit", "on", "off"},
-    {"shared-tags", "shared_tags", "shared-tags", "tag sharing", "on", "off"},
+    {"free-history", "free_history", "free history", "on", "off"},
+    {"require-encryption", "require_encryption", "encryption", "required", "optional"},
+    {"audit", "audit", "audit", "on", "off"},
+    {"shared-tags", "shared_tags", "tag sharing", "on", "off"},
 };
 
 static int parse_switches(const struct cli *cli, struct cli_settings *settings)
@@ -29,7 +28,7 @@ static int parse_switches(const struct cli *cli, struct cli_settings *settings)
         if (given == NULL)
             continue;
         const bool is_bare = given->option->kind == CLI_OPTIONAL && given->text[0] == '\0';
-        settings->feature = SWITCHES[i].feature;
+        settings->is_given = true;
         settings->switches[i].is_given = true;
         settings->switches[i].is_on = is_bare || strcmp(given->text, "on") == 0;
         settings->params[i] = field_bool(SWITCHES[i].key, settings->switches[i].is_on);
@@ -52,7 +51,7 @@ static int parse_quota(const struct cli *cli, struct cli_settings *settings)
         return cli_fail(CLI_REFUSED, "--quota must be a size from 4K to 1024P, such as 500G, or \"none\"");
 
     settings->has_quota = true;
-    settings->feature = "quotas";
+    settings->is_given = true;
     settings->params[CLI_SETTINGS_SWITCHES + 1] = field_uint("quota", settings->quota);
     return 0;
 }
@@ -62,7 +61,7 @@ int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
     const char *history = cli_text(cli, "history");
     struct cli_settings settings = {.has_history = history != NULL,
                                     .is_history_default = history != NULL && strcmp(history, "default") == 0,
-                                    .feature = history != NULL ? "versions" : NULL};
+                                    .is_given = history != NULL};
     if (history != NULL && !settings.is_history_default &&
         (node_quantity_parse_duration(history, NODE_DAY_MS, &settings.history_ms) != 0 ||
          settings.history_ms > HISTORY_DAYS_MAX * NODE_DAY_MS))
@@ -78,32 +77,6 @@ int cli_settings_parse(const struct cli *cli, struct cli_settings *ret_settings)
     settings.params[CLI_SETTINGS_SWITCHES + 2].is_end = true;
     *ret_settings = settings;
     return 0;
-}
-
-static bool has_feature(const struct cli_value *node_info, const char *feature)
-{
-    CLI_EACH (name, node_info, "features")
-        if (strcmp(cli_value_text(name, NULL), feature) == 0)
-            return true;
-    return false;
-}
-
-int cli_settings_require_feature(struct cli *cli, const char *feature, const char *what)
-{
-    struct cli_value *info = NULL;
-    int code = cli_call_method(cli, "node.info", NULL, &info);
-    if (code == 0 && !has_feature(info, feature))
-        code =
-            cli_fail(CLI_REFUSED, "the node runs a version of Remora that has no %s; upgrade it first", what);
-    cli_value_destroy(&info);
-    return code;
-}
-
-int cli_settings_check_node(struct cli *cli, const struct cli_settings *settings)
-{
-    return settings->feature == NULL
-               ? 0
-               : cli_settings_require_feature(cli, settings->feature, "such volume settings");
 }
 
 static const struct {

@@ -30,8 +30,6 @@ int cli_verb_volume_create(struct cli *cli)
     if (code == 0)
         code = cli_bucket_check_options(cli);
     if (code == 0)
-        code = cli_settings_check_node(cli, &settings);
-    if (code == 0)
         code = cli_origin_parse(cli, &origin);
     if (code != 0)
         return code;
@@ -64,12 +62,10 @@ int cli_verb_volume_set(struct cli *cli)
     int code = cli_settings_parse(cli, &settings);
     if (code == 0)
         code = cli_origin_parse(cli, &origin);
-    if (code == 0 && settings.feature == NULL && !origin.is_given)
+    if (code == 0 && !settings.is_given && !origin.is_given)
         code = cli_fail(CLI_REFUSED,
                         "no setting was given; use --quota, --history, --free-history, "
                         "--require-encryption, --audit, --shared-tags, --refresh, --trust or --distrust");
-    if (code == 0)
-        code = cli_settings_check_node(cli, &settings);
     if (code == 0)
         code = cli_call_print(
             cli, "volume.set",
@@ -87,10 +83,8 @@ static void print_row(const struct cli_value *map)
            CLI_TIME(cli_value_number(map, "created_ms")), cli_value_text(map, "creator"));
     cli_print_names(map, "voters", "", ",");
     /* Deleted volumes can have the same name: the time tells them apart. */
-    if (cli_value_bool(map, "deleted")) {
-        uint64_t when_ms = cli_value_number(map, "deleted_ms"); /* 0: an older node, which does not tell */
-        printf("  (deleted%s%s)", when_ms > 0 ? " " : "", when_ms > 0 ? CLI_TIME(when_ms) : "");
-    }
+    if (cli_value_bool(map, "deleted"))
+        printf("  (deleted %s)", CLI_TIME(cli_value_number(map, "deleted_ms")));
     putchar('\n');
 }
 
@@ -138,14 +132,6 @@ static void print_log(const struct cli_value *map)
            replica_plural(commits, "commit", "commits"));
 }
 
-/* A node of an earlier release does not report the number. */
-static uint64_t count_directories(const struct cli_value *map)
-{
-    if (cli_value_has(map, "directories"))
-        return cli_value_number(map, "directories");
-    return cli_value_number(map, "inodes") - cli_value_number(map, "files");
-}
-
 static void print_quota(const struct cli_value *info)
 {
     if (!cli_value_has(info, "quota"))
@@ -168,7 +154,7 @@ static void print_info(const struct cli *cli, const struct cli_value *info)
     print_bytes("size", cli_value_number(info, "size"));
     print_quota(info);
     printf("files         %llu\ndirectories   %llu\n", cli_value_number(info, "files"),
-           (unsigned long long)count_directories(info));
+           cli_value_number(info, "directories"));
     print_bytes("history", cli_value_number(info, "history_size"));
     print_log(info);
     print_time("last commit", cli_value_number(info, "last_commit_ms"));
@@ -210,8 +196,6 @@ int cli_verb_volume_delete(struct cli *cli)
     int code = cli_confirm(cli, "Delete the volume", name), error;
     if (code == 0)
         code = cli_connect(cli);
-    if (code == 0 && cli_flag(cli, "erase"))
-        code = cli_settings_require_feature(cli, "disposal", "--erase");
     if (code != 0)
         return code;
     error =

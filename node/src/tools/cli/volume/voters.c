@@ -127,7 +127,7 @@ static bool is_online(const struct cli_value *members, const struct cli_value *n
     return false;
 }
 
-/* Whether the new voters report the same progress as before. Older nodes report none. */
+/* Whether the new voters report the same progress as before. */
 static bool have_copied_nothing(struct cli *cli, uint64_t *progress)
 {
     struct cli_value *answer = NULL;

@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(remora VERSION 0.7.0 LANGUAGES C DESCRIPTION "Peer-to-peer replicated volume cache")
+project(remora VERSION 0.8.0 LANGUAGES C DESCRIPTION "Peer-to-peer replicated volume cache")
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)

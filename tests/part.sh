@@ -7,7 +7,7 @@ cd "$(dirname "$0")/.."
 . ./node/packages.sh
 . ./tests/build.sh
 
-LAST_RELEASE=b083bcbf # 0.6
+LAST_RELEASE=4599d579 # 0.7
 FIXED_SEED=1000
 export REMORA_SEED="${REMORA_SEED:-$FIXED_SEED}"
 jobs=$((3 * $(nproc))) # many tests wait more than they work
@@ -159,13 +159,9 @@ run_part() {
             LC_ALL=C sort | split -n "r/${1#*-}/3" | xargs sh tests/kernel.sh build/release
         ;;
     older)
-        REMORA_0_2=${REMORA_0_2:-$(sh tests/older.sh d3faa193)}
-        REMORA_0_3=${REMORA_0_3:-$(sh tests/older.sh 17988280)}
-        REMORA_0_4=${REMORA_0_4:-$(sh tests/older.sh 065e0653)}
-        REMORA_0_5=${REMORA_0_5:-$(sh tests/older.sh e1f30c3b)}
-        export REMORA_0_2 REMORA_0_3 REMORA_0_4 REMORA_0_5 REMORA_ONLY_OLDER=1
+        export REMORA_ONLY_OLDER=1
         except=judge # Their own parts install their tools, and run these cases too.
-        check release -R "^integration.($(tests_using 'needs_previous|needs_refused'))\$"
+        check release -R "^integration.($(tests_using needs_previous))\$"
         ;;
     power-cuts)
         install_packages xfsprogs eatmydata

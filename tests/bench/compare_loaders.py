@@ -82,7 +82,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("names", nargs="*", metavar="NAME", help=f"{', '.join(loader_trace.names())} (all)")
-    parser.add_argument("--baseline", nargs="*", metavar="PROGRAM", help="what to compare with (REMORA_0_5)")
+    parser.add_argument("--baseline", nargs="*", metavar="PROGRAM", help="what to compare with (REMORA_PREVIOUS)")
     parser.add_argument("--runs", type=int, default=3, help="of each program (3)")
     parser.add_argument("--rate", type=int, default=1000, help="of the link to the origin, in Mbit/s (1000)")
     parser.add_argument("--latency", type=int, default=30, help="of each request, in ms (30)")
@@ -90,9 +90,9 @@ def main() -> int:
     if unknown := set(options.names) - set(loader_trace.names()):
         parser.error(f"no such trace: {', '.join(unknown)}")
     if options.baseline is None:
-        if "REMORA_0_5" not in os.environ:
-            parser.error("set REMORA_0_5 to the program of release 0.5, or pass --baseline")
-        options.baseline = [os.environ["REMORA_0_5"]]
+        if "REMORA_PREVIOUS" not in os.environ:
+            parser.error("set REMORA_PREVIOUS to the program of the previous release, or pass --baseline")
+        options.baseline = [os.environ["REMORA_PREVIOUS"]]
 
     tempfile.tempdir = "/dev/shm"
     print(f"{'':18} {'this build':28}", *options.baseline, sep=" | ")

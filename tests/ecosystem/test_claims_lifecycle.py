@@ -12,7 +12,7 @@ from chart_cluster import (CURRENT, HOME, IMAGE, VALUES, Namespace, call, claim,
                            is_ready, needs_cluster, parts, remora, wait_ready)
 from podman import TOP
 
-PREVIOUS_RELEASE = re.findall(r"^LAST_RELEASE=(\w+)", pathlib.Path(TOP, "tests/run.sh").read_text("utf-8"), re.MULTILINE)[0]
+PREVIOUS_RELEASE = re.findall(r"^LAST_RELEASE=(\w+)", pathlib.Path(TOP, "tests/part.sh").read_text("utf-8"), re.MULTILINE)[0]
 PREVIOUS, SQLITE = f"localhost/remora:{PREVIOUS_RELEASE}", "localhost/sqlite:1"
 INSERTS = """trap exit TERM
              for i in $(seq 99999); do

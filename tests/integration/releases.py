@@ -1,4 +1,4 @@
-"""The programs of earlier releases, and what the tests of upgrades share. `tests/run.sh` builds those programs."""
+"""The program of the previous release, which `tests/run.sh` builds, and what the tests of upgrades share."""
 import json
 import os
 import subprocess
@@ -7,21 +7,12 @@ import unittest
 import remora
 
 PREVIOUS = os.environ.get("REMORA_PREVIOUS")
-# The nodes of these releases are refused, but their stores, buckets and commands must still work.
-REFUSED = {name: os.environ.get(f"REMORA_{name.replace('.', '_')}") for name in ("0.2", "0.3", "0.4", "0.5")}
 
 
-def needs(programs, reason):
-    """Returns a decorator for the cases or classes that run these programs."""
-    def decorate(test):
-        test.runs_earlier_release = True
-        return unittest.skipIf(None in programs, reason)(test)
-
-    return decorate
-
-
-needs_previous = needs([PREVIOUS], "needs the previous release: sh tests/run.sh release")
-needs_refused = needs(REFUSED.values(), "needs the releases 0.2 to 0.5: sh tests/run.sh gate older")
+def needs_previous(test):
+    """Decorates the cases or classes that run that program."""
+    test.runs_earlier_release = True
+    return unittest.skipIf(PREVIOUS is None, "needs the previous release: sh tests/run.sh release")(test)
 
 
 def name_older_cases(cases):

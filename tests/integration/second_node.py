@@ -26,7 +26,7 @@ PAGE_OF_IDS, CHUNK = 1, 2  # kinds of pieces
 CHUNK_SIZE, LEAF_SIZE = 1 << 20, 1 << 16
 CHUNKS_AT_ONCE = 8
 SUMS = 64  # of the table of members
-FEATURES = 0xFFFFF  # A member must announce those of release 0.6.
+FEATURES = 0x7FFFFF  # A member must announce those of release 0.7.
 U64 = (1 << 64) - 1
 PATIENCE_S = 60
 

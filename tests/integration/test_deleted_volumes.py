@@ -9,7 +9,7 @@ import guides
 import remora
 from mounting import mounted, mounts
 from queries import ask, cat
-from releases import PREVIOUS, needs_previous, restart
+from releases import PREVIOUS, needs_previous
 
 MIB = 1 << 20
 PACKAGE = str(guides.DOCS.parent / "node/python/src")
@@ -109,7 +109,7 @@ class Freeing(unittest.TestCase):
             self.assertEqual(deleted(cluster[1]), ["models", "theirs"])
 
     @needs_previous
-    def test_the_previous_release_may_be_a_cache_but_not_a_voter(self):
+    def test_the_previous_release_frees_a_volume_too(self):
         cluster = remora.Cluster(3, arguments=["--capacity", "16M"])
         cache = cluster.add("cache")
         cache.program = cluster[3].program = PREVIOUS
@@ -117,11 +117,8 @@ class Freeing(unittest.TestCase):
             self.fill(cluster)
             cat(cache, "old", "/f")
             cluster[1].cli("volume", "delete", "-y", "old")
-            self.assertIn(b"upgrade n3 first", cluster[1].cli("volume", "gc", "--deleted", "-y", check=2).stderr)
-
-            restart(cluster[3], remora.REMORA)
             put(cache, "runs", os.urandom(8 * MIB), check=5)
-            remora.wait_for("the upgrade is known", lambda: cluster[1].cli("volume", "gc", "--deleted", "-y", check=None).returncode == 0)
+            cluster[1].cli("volume", "gc", "--deleted", "-y")
             put(cache, "runs", os.urandom(8 * MIB))
             cache.cli("volume", "undelete", "old", check=1)
 

@@ -228,7 +228,7 @@ class Settings(OneNode):
     def test_history_is_configured(self):
         create(self.node, "v")
         self.node.cli("volume", "set", "v", "--free-history", "off")
-        for page, heading in ("reference/old-releases.md", "From 0.1"), ("guides/space.md", "History"):
+        for page, heading in ("reference/old-releases.md", "Upgrading from 0.6 or earlier"), ("guides/space.md", "History"):
             self.shell(guides.inline(page, heading, "remora volume set", {"NAME": "v"}))
         info = ask(self.node, "volume", "info", "v")
         self.assertEqual((info["free_history"], info["history_ms"]), (True, 30 * 86400 * 1000))

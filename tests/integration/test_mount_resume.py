@@ -3,7 +3,6 @@ import concurrent.futures
 import contextlib
 import errno
 import fcntl
-import itertools
 import glob
 import mmap
 import os
@@ -18,7 +17,7 @@ import unittest
 from file_calls import RENAME_EXCHANGE, read, renameat2, write
 from mountd import descriptors_of, unmount_below
 from mounting import FUSE, mounted
-from releases import PREVIOUS, REFUSED, needs_previous
+from releases import PREVIOUS, needs_previous
 from remora import READY_S, REMORA, Alone, ApiError, Cluster, Node, free_ports, scratch, wait_for
 from restarts import CRASHING, Service, ServiceTest, needs_resend
 
@@ -356,9 +355,9 @@ class Displaced(ServiceTest):
 @needs_previous
 class Upgrade(ServiceTest):
     def test_files_and_locks_survive_an_upgrade_and_later_restarts(self):
-        for earlier, stop in itertools.product(filter(None, (*REFUSED.values(), PREVIOUS)), STOPS):
+        for stop in STOPS:
             installed = f"{self.enterContext(scratch())}/remora"
-            os.symlink(earlier, installed)
+            os.symlink(PREVIOUS, installed)
             self.begin("--commit", "manual", program=installed)
             holder, other = self.open("f", "w+b"), self.open("f")
             fcntl.flock(holder, fcntl.LOCK_EX)

@@ -2,15 +2,12 @@
 import errno
 import mmap
 import os
-import signal
 import subprocess
 import sys
 import unittest
 
 from mounting import FUSE, KERNEL
-from releases import REFUSED, needs_refused
-from remora import READY_S, REMORA, scale, scratch, wait_for
-from restarts import ServiceTest
+from remora import READY_S, scale, wait_for
 from shared_mounts import SharedMounts, at_once, errno_of, read, write
 
 APPEND = os.O_CREAT | os.O_APPEND
@@ -113,24 +110,6 @@ while size < {len(line) * (rounds + 1)}:
             os.unlink(f"{self.a}/f")
             self.assertEqual(os.pread(reader, 10, 0), b"oldnew")
             self.assertIn(errno_of(os.close, writer), [errno.ESTALE, 0])  # A pause may have committed the appends.
-
-
-class Upgrade(ServiceTest):
-    @needs_refused
-    def test_a_descriptor_that_appends_can_be_mapped_in_a_mount_of_0_4(self) -> None:
-        """That release has not allowed the kernel to map descriptors which bypass its cache."""
-        installed = f"{self.enterContext(scratch())}/remora"
-        os.symlink(REFUSED["0.4"], installed)
-        self.begin("--shared", program=installed)
-        os.unlink(installed)
-        os.symlink(REMORA, installed)
-
-        for name in "first", "second":
-            self.service.restart(signal.SIGTERM)
-            with self.open(name, "a+b") as file:
-                file.write(b"data")
-                with mmap.mmap(file.fileno(), 4) as mapping:
-                    self.assertEqual(mapping[:], b"data")
 
 
 if __name__ == "__main__":

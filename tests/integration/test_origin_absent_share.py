@@ -3,7 +3,6 @@ import os
 import shutil
 import unittest
 
-import releases
 import remora
 from origin_types import Directory, TypedCluster
 from queries import ask
@@ -56,23 +55,6 @@ class AbsentShare(unittest.TestCase):
         errors = cluster[1].cli("cat", "v", "large", check=None).stderr
         self.assertIn(b"changed", errors)
         self.assertNotIn(b"mount the share", errors)
-
-    @releases.needs_refused
-    def test_an_unchanged_listing_of_an_earlier_release_gets_a_fingerprint_once(self) -> None:
-        cluster = TypedCluster(self.origin)
-        node = cluster[1]
-        node.program = releases.REFUSED["0.5"]
-        self.enterContext(cluster)
-
-        def count_commits_after_listing() -> int:
-            node.cli("ls", self.origin.url("v"))
-            (volume,) = ask(node, "volume", "list")["volumes"]
-            return len(node.cli("log", volume["name"]).stdout.splitlines())
-
-        before = count_commits_after_listing()
-        for _ in range(2):
-            releases.restart(node, remora.REMORA)
-            self.assertEqual(count_commits_after_listing(), before + 1)
 
     def test_other_files_prove_that_another_mount_shows_the_share(self) -> None:
         cluster = self.enterContext(TypedCluster(self.origin))

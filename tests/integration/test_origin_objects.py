@@ -6,7 +6,7 @@ import remora
 from mounting import mounted
 from origin_urls import UrlCase
 from queries import ask
-from releases import REFUSED, needs_refused, restart
+from releases import restart
 from shared_mounts import read
 
 MIB = 1 << 20
@@ -192,34 +192,6 @@ class Reuse(Case):
 
             hub.filter = honest
             remora.wait_for("the wrong bytes stay", lambda: read(f"{top}/bad.safetensors") == data)
-
-
-@needs_refused
-class Upgrade(Case):
-    @classmethod
-    def prepare(cls) -> None:
-        cls.voter.program = REFUSED["0.4"]
-
-    def test_a_volume_of_0_4_keeps_its_cached_data_and_never_expires(self) -> None:
-        data = os.urandom(2 * MIB)
-        self.put({"old/large": data, "old/small": b"12", "new/f": b"1"})
-        self.cluster.hub.publish("o/old", {"w.safetensors": data})
-        self.job("cat large small", f"{self.url}/old")
-        self.job("cat w.safetensors", "hf://o/old")
-        before = self.downloads(), self.cluster.hub.sent.total()
-        for url in f"{self.url}/old", "hf://o/old":
-            self.voter.cli("warm", url, "--wait")  # A stop drops the data that still waits for the disk.
-
-        restart(self.voter, remora.REMORA)
-        self.assertEqual(self.job("cat large small", f"{self.url}/old").stdout, data + b"12")
-        self.assertEqual(self.job("cat w.safetensors", "hf://o/old").stdout, data)
-        self.assertEqual((self.downloads(), self.cluster.hub.sent.total()), before)
-
-        self.voter.cli("ls", f"{self.url}/new")
-        self.set_period("1000")
-        remora.wait_for("the new volume stays", lambda: "new" not in self.volumes())
-        self.assertEqual(set(self.volumes()), {"old"})
-        self.set_period("")
 
 
 if __name__ == "__main__":

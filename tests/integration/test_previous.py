@@ -3,7 +3,6 @@ import errno
 import fcntl
 import itertools
 import os
-import subprocess
 import unittest
 
 import bucket_cluster
@@ -147,49 +146,6 @@ class MixedCluster(unittest.TestCase):
             cluster[1].program = server
             with cluster:
                 work_as_client(client, cluster[1])
-
-
-@needs_previous
-@needs_fuse
-class FalseHole(unittest.TestCase):
-    """Release 0.6 stores zeros for a committed file that is written to and then truncated to one chunk."""
-
-    def setUp(self):
-        cluster = remora.Cluster(1)
-        self.node, self.data = cluster[1], os.urandom(MIB)
-        self.node.program = PREVIOUS
-        self.enterContext(cluster)
-        self.node.cli("volume", "create", "v")
-        self.node.cli("put", "v", "-", "/f", input=self.data + os.urandom(2 * MIB))
-
-        with mounted(self.node, "v") as top:
-            with open(f"{top}/f", "r+b", buffering=0) as file:
-                os.pwrite(file.fileno(), b"changed", 2 * MIB)
-                file.truncate(MIB)
-            self.node.cli("commit", top)
-            self.node.cli("umount", top)
-        self.assertEqual(self.node.cli("cat", "v", "/f").stdout, bytes(MIB))
-        self.node.cli("tag", "v", "old")
-        restart(self.node, remora.REMORA)
-
-    def test_a_verification_names_the_file_and_a_new_upload_repairs_it(self):
-        verification = self.node.cli("volume", "verify", "v", check=1)
-        self.assertRegex(verification.stdout + verification.stderr, rb"\bf\b.*damaged")
-
-        self.node.cli("put", "-f", "v", "-", "/f", input=self.data)
-        for version in "v", "v@old":
-            assert_files([self.node], version, {"/f": self.data})
-        self.node.cli("volume", "verify", "v")
-
-    def test_a_read_fails(self):
-        result = self.node.cli("cat", "v", "/f", check=1)
-        self.assertEqual(result.stdout, b"")
-        self.assertIn(b"damaged", result.stderr)
-
-    def test_a_sparse_copy_fails(self):
-        with mounted(self.node, "v") as top:
-            copy = subprocess.run(["cp", "--sparse=always", f"{top}/f", self.node.directory], capture_output=True, check=False)
-        self.assertIn(b"Input/output error", copy.stderr)
 
 
 if __name__ == "__main__":

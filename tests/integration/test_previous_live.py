@@ -178,7 +178,7 @@ class LiveUpgrade(unittest.TestCase):
         self.assertIn(result.returncode, (0, 1), result.stderr)
         return result.stdout if result.returncode == 0 else None
 
-    def check_unfinished_saves(self, removed):
+    def check_unfinished_saves(self):
         """An open log shows that a background commit has happened. Unlike a finished file, it does not end the wait of a removal."""
         for machine in self.machines:
             for volume, top in ("runs", machine.runs), ("killed", machine.killed):
@@ -186,7 +186,7 @@ class LiveUpgrade(unittest.TestCase):
                 with subprocess.Popen([sys.executable, "-c", LOG, f"{top}/{log}"], stdin=subprocess.PIPE):
                     remora.wait_for("the log is not published", lambda: self.published(volume, log))
                     found = [self.published(volume, f"{machine.node.name}.{suffix}") for suffix in ("pt", "old")]
-                    self.assertTrue(found == [PREVIOUS_CHECKPOINT, removed], f"{machine.node.name} in {volume}: {found!r:.200}")
+                    self.assertTrue(found == [PREVIOUS_CHECKPOINT] * 2, f"{machine.node.name} in {volume}: {found!r:.200}")
 
     def finish_saves(self):
         for machine in self.machines:
@@ -228,7 +228,7 @@ class LiveUpgrade(unittest.TestCase):
     def test_an_upgrade(self):
         self.start_cluster(PREVIOUS)
         self.switch_release(remora.REMORA)
-        self.check_unfinished_saves(removed=PREVIOUS_CHECKPOINT)
+        self.check_unfinished_saves()
         self.finish_programs()
 
     @needs_previous
@@ -236,7 +236,7 @@ class LiveUpgrade(unittest.TestCase):
         """The newer release has created the stores, the volumes and the mounts."""
         self.start_cluster(remora.REMORA)
         self.switch_release(PREVIOUS)
-        self.check_unfinished_saves(removed=None)  # rollback.md says that the removals stop waiting.
+        self.check_unfinished_saves()
         self.finish_programs()
 
 

@@ -2,7 +2,6 @@
 import contextlib
 import errno
 import os
-import subprocess
 import unittest
 
 import metrics
@@ -54,23 +53,15 @@ class Commands(unittest.TestCase):
             self.assertEqual(names(node), ["new"])
 
     @needs_previous
-    def test_a_volume_of_the_previous_release_is_counted(self):
+    def test_a_quota_survives_a_rollback_and_an_upgrade(self):
         with remora.Alone() as node:
-            current = node.program
-            restart(node, PREVIOUS)
-            node.cli("volume", "create", "v")
+            node.cli("volume", "create", "v", "--quota", "2M")
             node.cli("put", "v", "-", "/dir/small", input=b"x")
-            restart(node, current)
             node.cli("put", "v", "-", "/large", input=bytes(MIB))
-            restart(node, PREVIOUS)  # Without a quota, a rollback works.
+            restart(node, PREVIOUS)
             node.cli("put", "v", "-", "/dir/other", input=b"x")
-            restart(node, current)
-            node.cli("volume", "set", "v", "--quota", "2M")
+            restart(node, remora.REMORA)
             wait_for("the volume is counted", lambda: info(node)["quota_used"] == MIB + 3 * ENTRY)
-
-            node.stop()
-            refused = subprocess.run([PREVIOUS, "node", "--data", node.data, "--socket", node.socket], capture_output=True, timeout=remora.READY_S)
-            self.assertIn(b"was written by a newer version (format 9", refused.stderr)
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")

@@ -155,7 +155,7 @@ class Store(unittest.TestCase):
         node = remora.Node(directory, "store", remora.free_ports(1)[0], ["--history", "36500"]).start()
         node.wait_cluster()
         with open(os.path.join(node.data, "FORMAT"), "rb") as file:
-            self.assertEqual(file.readline(), b"remora store 7\n")
+            self.assertEqual(file.readline(), b"remora store 9\n")
         self.assertRegex(node.tail(1 << 20), "(?s)store_migrating .* store_migrated ")
         self.assertNotIn("contents_lost", node.tail(1 << 20))
         self.assertEqual(sorted(os.listdir(f"{node.data}/contents")), ["data", "draft", "quarantine", "tmp"])

@@ -401,19 +401,6 @@ static void a_content_with_too_many_locations_gets_no_further_claims(void **stat
     end(&asker);
 }
 
-/* The requests are those of a release without encryption. */
-static void an_older_node_gets_no_urls_of_an_encrypted_bucket(void **state)
-{
-    struct asker asker = {.extent = {.content = {.root = {1}, .length = LENGTH}, .count = 1}};
-    (void)state;
-    test_bucket_encrypted(&asker.test, 21);
-    asker.size = replica_extent_index_pack(&asker.extent, 1, &asker.index);
-    assert_int_equal(ask_for_url(&asker, GOSSIP_BUCKET_DIGEST_SIZE), REPLICA_E_VERSION);
-    replica_pack_array(&asker.payload, 0);
-    assert_int_equal(ask(&asker, WRITER, BUCKET_METHOD_READ_URLS), REPLICA_E_VERSION);
-    end(&asker);
-}
-
 static int ask_for_key_with_scope(struct asker *asker, const char *volume)
 {
     struct gossip_principal principal = {.role = GOSSIP_ROLE_CACHE, .volumes_n = 1};
@@ -542,7 +529,7 @@ static void a_busy_voter_queues_batches(void **state)
     end(&asker);
 }
 
-/* Writers of 0.6 make single calls, and a voter begins all of these at once. */
+/* A voter also serves single calls, and begins all of these at once. */
 static void single_calls_leave_room_for_batches(void **state)
 {
     const size_t singles = 300;
@@ -601,96 +588,6 @@ static void a_lost_batch_is_sent_again(void **state)
     world_run_for(world, 2000);
     assert_int_equal(asker.code, 0);
     end(&asker);
-}
-
-static int drop_calls_of_writer(void *context, size_t from, size_t to, enum gossip_module module,
-                                uint8_t type)
-{
-    (void)context;
-    (void)to;
-    (void)type;
-    return from == WRITER && module == GOSSIP_MODULE_BUCKET;
-}
-
-/* Answers the writer's first call as a voter does that does not know its method. */
-static void refuse_method(struct test_bucket *test)
-{
-    struct world *world = test->three.world;
-    struct replica_buffer answer = {0};
-
-    REPLICA_LIST_EACH (const struct gossip_rpc_call, call, &world_peer(world, WRITER)->rpc.calls, link) {
-        if (call->kind->module != GOSSIP_MODULE_BUCKET || answer.size > 0)
-            continue;
-        replica_pack_array(&answer, 4);
-        replica_pack_id(&answer, &call->volume);
-        replica_pack_id(&answer, &call->id);
-        replica_pack_int(&answer, REPLICA_E_VERSION);
-        replica_pack_bin(&answer, "", 0);
-    }
-    assert_true(answer.size > 0);
-
-    const struct gossip_principal voter = {
-        .store = world_store(world, 0), .role = GOSSIP_ROLE_VOTER, .every_volume = true};
-    world_say(world, WRITER, &voter, GOSSIP_MODULE_BUCKET, 2 /* ANSWER */, &answer, NULL);
-    replica_buffer_close(&answer);
-}
-
-static bool has_sent_batches(struct test_bucket *test)
-{
-    return bucket_find(world_peer(test->three.world, WRITER)->bucket, &test->three.volume)->lanes != NULL;
-}
-
-static void expect_direct_upload(struct test_bucket *test, const struct replica_content_id *content)
-{
-    assert_int_equal(world_bucket_traffic(test->three.world, WRITER).requests[GOSSIP_BUCKET_PUT], 1);
-    for (size_t voter = 0; voter < 3; voter++)
-        assert_false(test_bucket_node_has(test, voter, content));
-}
-
-static void configure_older_voter(void *context, size_t node, struct gossip_peer_options *options)
-{
-    test_bucket_configure(context, node, options);
-    if (node == 2)
-        options->self.features &= ~GOSSIP_FEATURE_UPLOAD_BATCHES;
-}
-
-static void a_voter_of_0_6_gets_single_calls(void **state)
-{
-    struct world_options options;
-    struct test_bucket test;
-    (void)state;
-    world_options_default(&options);
-    options.nodes = 4;
-    options.configure = configure_older_voter;
-    test_bucket_begin(&test, &options);
-
-    const struct replica_content_id content =
-        test_bucket_publish(&test, WRITER, "f", TEST_BUCKET_DIRECT_BYTES, 1 /* seed */);
-    expect_direct_upload(&test, &content);
-    assert_false(has_sent_batches(&test));
-    test_bucket_end(&test);
-}
-
-/* The voter was rolled back to 0.6, and the writer has not heard of that yet. */
-static void a_refused_batch_is_repeated_as_single_calls(void **state)
-{
-    struct test_bucket test;
-    (void)state;
-    test_bucket_default(&test, 24 /* seed */, 4 /* nodes */);
-    struct world *world = test.three.world;
-
-    world_network_set_filter(world, drop_calls_of_writer, NULL);
-    const struct replica_content_id content =
-        test_bucket_put(&test, WRITER, "f", TEST_BUCKET_DIRECT_BYTES, 1 /* seed */);
-    struct world_call *commit = world_view_commit_start(world, WRITER, &test.three.views[WRITER]);
-    world_run_for(world, 200);
-    assert_true(has_sent_batches(&test));
-    refuse_method(&test);
-
-    world_network_set_filter(world, NULL, NULL);
-    assert_int_equal(world_call_wait(world, commit), 0);
-    expect_direct_upload(&test, &content);
-    test_bucket_end(&test);
 }
 
 static uint64_t count_signed_by_all(const struct world *world)
@@ -771,15 +668,12 @@ int main(void)
         cmocka_unit_test(malformed_requests_are_refused),
         cmocka_unit_test(the_largest_batch_fits_into_one_record),
         cmocka_unit_test(a_content_with_too_many_locations_gets_no_further_claims),
-        cmocka_unit_test(an_older_node_gets_no_urls_of_an_encrypted_bucket),
         cmocka_unit_test(a_scoped_credential_gets_only_the_keys_of_its_volumes),
         cmocka_unit_test(a_bad_item_of_a_batch_fails_alone),
         cmocka_unit_test(a_busy_voter_queues_batches),
         cmocka_unit_test(a_late_answer_does_not_repeat_a_batch),
         cmocka_unit_test(a_lost_batch_is_sent_again),
         cmocka_unit_test(single_calls_leave_room_for_batches),
-        cmocka_unit_test(a_voter_of_0_6_gets_single_calls),
-        cmocka_unit_test(a_refused_batch_is_repeated_as_single_calls),
         cmocka_unit_test(a_writer_stays_with_a_busy_voter),
         cmocka_unit_test(a_writer_knows_that_it_waits_for_the_voters),
     };

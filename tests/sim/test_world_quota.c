@@ -462,36 +462,6 @@ static void new_voters_enforce_the_quota(void **state)
     end();
 }
 
-static size_t older; /* the node that knows no quotas */
-
-static void configure_older(void *context, size_t node, struct gossip_peer_options *options)
-{
-    (void)context;
-    if (node == older)
-        options->self.features &= ~GOSSIP_FEATURE_QUOTAS;
-}
-
-static void a_quota_needs_all_voters(void **state)
-{
-    (void)state;
-    older = 2;
-    begin_with(configure_older);
-    assert_int_equal(set_quota(0, QUOTA), REPLICA_E_REFUSED);
-    end();
-}
-
-static void an_older_writer_hears_of_a_full_volume(void **state)
-{
-    (void)state;
-    older = WRITER;
-    begin_with(configure_older);
-    assert_int_equal(set_quota(0, QUOTA), 0);
-
-    put(WRITER, "large", QUOTA + 1);
-    assert_int_equal(commit(WRITER), REPLICA_E_NOSPACE);
-    end();
-}
-
 #define CAPACITY (12 * LARGE)
 
 static void limit_voters(void *context, size_t node, struct gossip_peer_options *options)
@@ -547,8 +517,6 @@ int main(void)
         cmocka_unit_test(a_stamped_commit_ends_although_the_quota_was_lowered),
         cmocka_unit_test(a_group_commit_counts_as_a_whole),
         cmocka_unit_test(new_voters_enforce_the_quota),
-        cmocka_unit_test(a_quota_needs_all_voters),
-        cmocka_unit_test(an_older_writer_hears_of_a_full_volume),
         cmocka_unit_test(a_loop_of_checkpoints_spares_another_volume),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,8 +12,8 @@
 #define GOSSIP_READERS_GAP       "unrecorded-readers"
 #define GOSSIP_READERS_NAMES_MAX 256  /* in one request to forget */
 #define GOSSIP_READERS_PAGE_MAX  2048 /* readers in one message, of at most 100 bytes each */
-/* This key of the log holds the last generation in which the store kept records, as a u64. Whoever raises the generation
- * renews the key, or deletes it if it names an earlier one, because an older release has then run in between. */
+/* This key of the log exists once the store keeps records. Its value is the store's generation, as a u64, which a rollback to
+ * 0.7 needs. Whoever raises the generation renews it. */
 #define GOSSIP_READERS_RECORDING_KEY "Wm"
 
 /* Messages of GOSSIP_MODULE_SURVEY. Each question is followed by its answer. */

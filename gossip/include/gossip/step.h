@@ -193,12 +193,11 @@ struct gossip_update {
     size_t notes_n, notes_capacity;
     struct gossip_fault faults[GOSSIP_FAULTS_MAX];
     size_t faults_n;
-    uint32_t features; /* that the volumes and proposals in `log` have (gossip/member.h) */
-    size_t reads;      /* made so far in this step */
-    uint64_t wake_ms;  /* UINT64_MAX: no need */
-    bool map_sync;     /* sync the map kv, then say MAP_SYNCED */
-    bool sync;         /* a module goes on only once this batch is durable */
-    bool again;        /* more work is ready: step again at once with a TIMER event */
+    size_t reads;     /* made so far in this step */
+    uint64_t wake_ms; /* UINT64_MAX: no need */
+    bool map_sync;    /* sync the map kv, then say MAP_SYNCED */
+    bool sync;        /* a module goes on only once this batch is durable */
+    bool again;       /* more work is ready: step again at once with a TIMER event */
     /* This store has lost what it had synced, or another has its identity: it votes no more, and the shell
      * starts it again under a new one, with all that is in it, once its last words had a moment to get out */
     bool renew;

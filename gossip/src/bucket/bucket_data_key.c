@@ -35,23 +35,10 @@ int bucket_data_key_serve(struct gossip_bucket *bucket, struct bucket_volume *vo
                              bucket_job_finish, job);
 }
 
-/* Nodes of earlier releases */
-
 bool bucket_data_key_is_needed(const struct gossip_bucket *bucket, const struct replica_id *volume)
 {
     const struct gossip_volume *entry = gossip_control_volume(bucket->control, volume);
     return entry != NULL && gossip_bucket_encryption_is_on(&entry->bucket.encryption);
-}
-
-bool bucket_data_key_check_support(struct gossip_bucket *bucket, const struct bucket_caller *caller,
-                                   bool has_support)
-{
-    if (has_support || !bucket_data_key_is_needed(bucket, &caller->volume))
-        return true;
-    bucket_remote_fail(
-        bucket, caller, REPLICA_E_VERSION,
-        "the bucket is encrypted, and this node's release cannot use it directly; upgrade the node");
-    return false;
 }
 
 /* Other nodes */

@@ -17,10 +17,7 @@ int bucket_data_key_send_order(struct gossip_bucket *bucket, struct gossip_bucke
 /* BUCKET_METHOD_DATA_KEY */
 bucket_method_fn bucket_data_key_serve;
 
-/* A request for a presigned URL of an encrypted volume ends with `true`. A node of an earlier release omits that, and must
- * get no URL, because it would upload plaintext. The second function returns false after it has answered such a caller. */
+/* Whether the volume's bucket is encrypted. A request for a presigned URL says so, because a voter of 0.7 refuses it otherwise. */
 bool bucket_data_key_is_needed(const struct gossip_bucket *bucket, const struct replica_id *volume);
-bool bucket_data_key_check_support(struct gossip_bucket *bucket, const struct bucket_caller *caller,
-                                   bool has_support);
 
 #endif

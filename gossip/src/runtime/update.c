@@ -64,7 +64,6 @@ void gossip_update_clear(struct gossip_update *update)
     update->settles_n = 0;
     update->notes_n = 0;
     update->faults_n = 0;
-    update->features = 0;
     update->reads = 0;
     update->wake_ms = UINT64_MAX;
     update->map_sync = false;

@@ -343,7 +343,6 @@
     X(BUCKET_BATCH_NEVER_WAITS, "a voter checks a limited number of objects at once")                        \
     X(BUCKET_BATCH_REPEATED, "a batch is sent again only if its voter asks for that")                        \
     X(BUCKET_BATCH_STARVES, "calls outside of batches leave room for batches")                               \
-    X(BUCKET_BATCH_FOR_ANY_VOTER, "only voters that announce batches get them")                              \
     X(BUCKET_URL_FOR_ANY_BODY, "a presigned URL admits only the body with the writer's digest")              \
     X(BUCKET_REGISTER_ANY_AGE, "an object is registered only while the collector leaves it alone")           \
     X(BUCKET_REGISTER_ANY_ID, "only the writer for which an object id was issued registers it")              \
@@ -590,8 +589,7 @@
     X(QUOTA_BLOCKS_REMOVALS, "removals are committed without the changes that a quota has refused")          \
     X(QUOTA_SPLITS_COMMITS, "a refused explicit commit does not publish its own removals")                   \
     X(QUOTA_HISTORY_BY_AGE, "a full voter first frees history that is larger than its volume's quota")       \
-    X(QUOTA_SET_BY_WRITER, "only an operator changes a quota")                                               \
-    X(QUOTA_WITHOUT_FEATURE, "a quota needs voters that support it")
+    X(QUOTA_SET_BY_WRITER, "only an operator changes a quota")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \
     REPLICA_MUTANT_TABLE_QUORUM(X)                                                                           \

@@ -356,7 +356,7 @@ static int run_erasure(struct gossip_bucket *bucket, void *job, const struct buc
 
         while (is_owner(erasure) && choose_seat_to_ask(bucket, erasure, &erasing)) {
             BUCKET_TRY(job, bucket_remote_ask(bucket, &erasing, bucket_job_resume, job));
-            if (answer->code != 0 && answer->code != REPLICA_E_VERSION) /* A voter of 0.6 cannot confirm. */
+            if (answer->code != 0)
                 break;
             erasure->stopped_n++;
         }

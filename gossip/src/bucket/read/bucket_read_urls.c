@@ -119,8 +119,6 @@ int bucket_read_urls_serve(struct gossip_bucket *bucket, struct bucket_volume *v
     (void)from;
     if (REPLICA_READ(payload, bucket_wire_read_urls, &request) != 0)
         return REPLICA_E_MALFORMED;
-    if (!bucket_data_key_check_support(bucket, caller, request.decrypts))
-        return 0;
     if (reads == NULL || (signing = calloc(1, sizeof *signing)) == NULL)
         return REPLICA_E_NOMEM;
     signing->caller = *caller;

@@ -3,9 +3,7 @@
  * Invariant: calls wait in a lane only while it has a batch in flight, whose end sends them. */
 #include "bucket/write/bucket_batch.h"
 
-#include "cluster/control/control.h"
 #include "gossip/bucket_window.h"
-#include "replica/mutant.h"
 #include "replica/number.h"
 
 #include <assert.h>
@@ -97,22 +95,6 @@ static int send_waiting(struct gossip_bucket *bucket, struct lane *lane)
     return rv;
 }
 
-static int send_alone(struct gossip_bucket *bucket, const struct lane *lane, struct replica_list *items)
-{
-    int rv = 0;
-
-    REPLICA_LIST_EACH (struct item, item, items, link) {
-        const struct replica_buffer payload = {.data = item->payload, .size = item->size};
-        const struct bucket_question question = {
-            .volume = lane->volume->id, .method = lane->method, .payload = &payload};
-        if (rv == 0 && item->done != NULL)
-            rv = bucket_remote_ask(bucket, &question, item->done, item->context);
-    }
-
-    free_items(items);
-    return rv;
-}
-
 /* Answers */
 
 static int finish_item(struct gossip_bucket *bucket, const struct item *item,
@@ -173,17 +155,8 @@ static int on_answer(struct gossip_bucket *bucket, void *context, const struct b
 {
     struct batch *batch = context;
     struct lane *lane = batch->lane;
-    int rv;
 
-    /* A voter was rolled back to 0.6, or one of that release has joined, and this node has not heard of it yet. */
-    if (answer->code == REPLICA_E_VERSION) {
-        rv = send_alone(bucket, lane, &batch->items);
-        if (rv == 0)
-            rv = send_alone(bucket, lane, &lane->waiting);
-    } else {
-        rv = finish_items(bucket, batch, answer);
-    }
-
+    const int rv = finish_items(bucket, batch, answer);
     free_batch(batch);
     return rv != 0 ? rv : send_waiting(bucket, lane);
 }
@@ -205,18 +178,6 @@ static struct bucket_lanes *open_lanes(struct bucket_volume *volume)
     return volume->lanes;
 }
 
-/* A call may switch to any voter. One of 0.6 would refuse a batch, and write a denial to its audit log. */
-static bool voters_take_batches(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
-{
-    const struct gossip_configuration *configuration = &bucket_entry(bucket, volume)->configuration;
-
-    for (size_t i = 0; i < configuration->voters_n; i++)
-        if (control_feature_is_lacking(bucket->control, &configuration->voters[i],
-                                       GOSSIP_FEATURE_UPLOAD_BATCHES))
-            return REPLICA_MUTANT(BUCKET_BATCH_FOR_ANY_VOTER);
-    return true;
-}
-
 int bucket_batch_ask(struct gossip_bucket *bucket, const struct bucket_question *question,
                      bucket_done_fn *done, void *context)
 {
@@ -227,7 +188,7 @@ int bucket_batch_ask(struct gossip_bucket *bucket, const struct bucket_question 
 
     /* The volume may have been deleted in this step. The next step then cancels the call. */
     struct bucket_volume *volume = bucket_find(bucket, &question->volume);
-    if (volume == NULL || !voters_take_batches(bucket, volume))
+    if (volume == NULL)
         return bucket_remote_ask(bucket, question, done, context);
 
     struct bucket_lanes *lanes = open_lanes(volume);

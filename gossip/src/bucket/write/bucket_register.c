@@ -137,8 +137,6 @@ int bucket_register_write_url(struct gossip_bucket *bucket, struct bucket_volume
     (void)from;
     if (REPLICA_READ(payload, bucket_wire_write_url, &request) != 0)
         return REPLICA_E_MALFORMED;
-    if (!bucket_data_key_check_support(bucket, caller, request.encrypts))
-        return 0;
     registration =
         refuses(bucket, volume, caller) ? NULL : bucket_register_batch_add(bucket, volume, caller, 0);
     if (registration == NULL)

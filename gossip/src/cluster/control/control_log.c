@@ -116,7 +116,6 @@ void control_log_append(struct gossip_control *control, uint64_t term,
     }
     entry_key(control_log_last(&control->log), key);
     RECORD_PUT(update, key, sizeof key, control_log_code_entry, &control->log.entries[control->log.n - 1]);
-    update->features |= proposal->features;
     mark(&control->log, control->batch, control_log_last(&control->log));
     if (proposal->kind == CONTROL_MEMBERS)
         control_members_refresh(control);

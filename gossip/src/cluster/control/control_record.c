@@ -96,8 +96,7 @@ uint32_t control_record_features_needed(const struct control_proposal *proposal)
         needed |=
             GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_VERSIONS | gossip_origin_features(&settings->origin);
     if (settings->has_quota)
-        needed |=
-            GOSSIP_FEATURE_VERSIONS | (REPLICA_MUTANT(QUOTA_WITHOUT_FEATURE) ? 0 : GOSSIP_FEATURE_QUOTAS);
+        needed |= GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_QUOTAS;
     if ((needed & GOSSIP_VOLUME_FEATURES) != 0 || settings->has_history ||
         (proposal->kind == CONTROL_SET && settings->has_frees_history))
         needed |= GOSSIP_FEATURE_VERSIONS;

@@ -260,7 +260,6 @@ void control_registry_write_volume(const struct gossip_volume *volume, struct go
     uint8_t key[2 + REPLICA_ID_SIZE];
     volume_key(&volume->id, key);
     RECORD_PUT(update, key, sizeof key, control_record_code_volume, volume);
-    update->features |= volume->features;
 }
 
 void control_registry_erase_volume(const struct replica_id *id, struct gossip_update *update)

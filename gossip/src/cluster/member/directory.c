@@ -100,7 +100,8 @@ static void code_site(struct replica_codec *c, struct parsed *parsed)
     replica_codec_uint(c, &parsed->site, UINT16_MAX);
 }
 
-/* Older nodes relay the later fields without checking them, and their messages must not be refused for that. So an error in these n fields leaves them zero, and decoding goes on. */
+/* Members relay the later fields without checking them, and their messages must not be refused for that. So an error in
+ * these n fields leaves them zero, and decoding goes on. */
 static void code_leniently(struct replica_codec *c, struct parsed *parsed, size_t n,
                            void (*code)(struct replica_codec *c, struct parsed *parsed))
 {

@@ -65,8 +65,6 @@
 /* The latest changes that a node remembers for the members that only dial out. One that has missed more
  * learns them when it compares tables. */
 #define MEMBER_RECENT_KEPT 256
-/* Today's sums came in the same release as this feature, so they need no bit of their own. */
-#define MEMBER_FEATURE_SUMS GOSSIP_FEATURE_QUOTAS
 /* A node's neighbours are the MEMBER_REACH nearest members on either side, on each ring. With a reach of three,
  * two neighbours have at least two others in common. Each neighbour costs two connections. */
 #define MEMBER_RINGS          4
@@ -369,9 +367,6 @@ size_t member_table_pick(struct gossip_member *member, const struct replica_id *
 void member_table_sum_out(struct gossip_member *member, const struct member_entry *entry);
 void member_table_sum_in(struct gossip_member *member, const struct member_entry *entry);
 uint64_t member_table_summand(const struct member_entry *entry);
-/* This node's sums, as that peer's release computes them. */
-void member_table_sums_for(const struct gossip_member *member, const struct replica_id *peer,
-                           uint64_t ret_sums[MEMBER_SUMS]);
 
 /* Neighbours. The table reports each member that has become dialable, or has ceased to be. */
 void member_neighbours_add(struct gossip_member *member, uint32_t slot);

@@ -12,14 +12,11 @@
 
 static void send_pull(struct gossip_member *member, uint64_t now_ms, struct gossip_update *update)
 {
-    uint64_t sums[MEMBER_SUMS];
-    member_table_sums_for(member, &member->pull.store, sums);
-
     struct member_wire_send send = {.type = MEMBER_PULL,
                                     .to = member->pull.store,
                                     .number = member->pull.from,
                                     .flag = member->pull.mutual && member->pull.from == 0,
-                                    .sums = sums};
+                                    .sums = member->sums};
     assert(!replica_id_is_zero(&member->pull.store));
     member->pull.deadline_ms = now_ms + 2 * (uint64_t)member->options.timeout_ms;
     member->pull.tries++;
@@ -47,12 +44,7 @@ void member_exchange_answer_pull(struct gossip_member *member, const struct memb
     struct member_wire_send send = {
         .type = MEMBER_PAGE, .to = read->self.store, .number = read->number, .sums = read->sums};
     member_wire_send(member, &send, update);
-    if (!read->flag)
-        return;
-
-    uint64_t own[MEMBER_SUMS];
-    member_table_sums_for(member, &read->self.store, own);
-    if (memcmp(own, read->sums, sizeof own) != 0)
+    if (read->flag && memcmp(member->sums, read->sums, sizeof member->sums) != 0)
         begin_pull(member, &read->self.store, false, now_ms, update);
 }
 

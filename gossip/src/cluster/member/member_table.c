@@ -256,27 +256,9 @@ uint64_t member_table_summand(const struct member_entry *entry)
 {
     if (!member_is_up(entry))
         return 0;
+    if (REPLICA_MUTANT(LET_SUMS_CANCEL))
+        return (entry->about->hash ^ entry->incarnation) * SUM_FACTOR;
     return entry->about->hash * (2 * (uint64_t)entry->incarnation + 1) * SUM_FACTOR;
-}
-
-void member_table_sums_for(const struct gossip_member *member, const struct replica_id *peer,
-                           uint64_t ret_sums[MEMBER_SUMS])
-{
-    const struct member_entry *other = member_table_find(member, peer);
-    const bool is_current = other != NULL && (other->about->features & MEMBER_FEATURE_SUMS) != 0;
-    if (is_current && !REPLICA_MUTANT(LET_SUMS_CANCEL)) {
-        memcpy(ret_sums, member->sums, sizeof member->sums);
-        return;
-    }
-
-    /* The sums of 0.6 can hide a difference. But any others would make it send its whole table each time. */
-    memset(ret_sums, 0, sizeof member->sums);
-    for (uint32_t slot = 0; slot < member->entries_n; slot++) {
-        const struct member_entry *entry = &member->entries[slot];
-        if (entry->about != NULL && member_is_up(entry))
-            ret_sums[member_sum_of(&entry->about->store)] +=
-                (entry->about->hash ^ entry->incarnation) * SUM_FACTOR;
-    }
 }
 
 void member_table_sum_out(struct gossip_member *member, const struct member_entry *entry)

@@ -169,14 +169,13 @@ static size_t pack_page(const struct gossip_member *member, const struct member_
                         uint64_t *next, bool *last, struct replica_buffer *out)
 {
     const uint64_t *theirs = send->sums;
-    uint64_t own[MEMBER_SUMS], at = *next;
+    uint64_t at = *next;
     size_t n = 0;
 
-    member_table_sums_for(member, &send->to, own);
     for (; at < member->entries_n && n < MEMBER_PAGE_MAX; at++) {
         const struct member_entry *entry = &member->entries[at];
         size_t part = entry->about == NULL ? 0 : member_sum_of(&entry->about->store);
-        if (entry->about == NULL || at == member->self || own[part] == theirs[part])
+        if (entry->about == NULL || at == member->self || member->sums[part] == theirs[part])
             continue;
         pack_entry(member, entry, out);
         n++;

@@ -32,7 +32,7 @@ from .volume import Volume
 if not _typing.TYPE_CHECKING:  # A type checker would accept every name.
     __getattr__ = _modal_names.refuse
 
-__version__ = "0.7.0"
+__version__ = "0.8.0"
 __all__ = [
     "BucketStatus",
     "Change",

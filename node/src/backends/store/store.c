@@ -62,7 +62,7 @@ static int open_log(struct node_store *store, char **ret_message)
     return open_database(store, "log", LOG, &store->log, ret_message);
 }
 
-/* This happens in the batch that raises the generation, so that a start that fails later is not mistaken for an older release. */
+/* Release 0.7 trusts the records of readers only if the key names the store's last generation (gossip/readers.h). */
 static int renew_recording_key(struct node_store *store, struct replica_kv_batch *batch)
 {
     static const char KEY[] = GOSSIP_READERS_RECORDING_KEY;
@@ -70,10 +70,8 @@ static int renew_recording_key(struct node_store *store, struct replica_kv_batch
     uint8_t next[sizeof store->generation];
     const int rv = replica_kv_get(store->log, KEY, strlen(KEY), &value);
     replica_u64_encode(store->generation + 1, next);
-    if (rv == 0 && value.size == sizeof next && replica_u64_decode(value.data) == store->generation)
+    if (rv == 0)
         replica_kv_batch_put(batch, KEY, strlen(KEY), next, sizeof next);
-    else if (rv == 0)
-        replica_kv_batch_delete(batch, KEY, strlen(KEY));
     replica_buffer_close(&value);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

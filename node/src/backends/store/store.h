@@ -22,14 +22,10 @@
 
 #include <stdatomic.h>
 
-#define NODE_STORE_VERSION     7 /* docs/internals/storage-format.md, "Versions" */
-#define NODE_STORE_VERSION_MIN 2 /* the first one that was released */
-/* A store gets these versions only once it needs them, so that others can be rolled back. */
-#define NODE_STORE_VERSION_CLOUD_BUCKETS 8
-#define NODE_STORE_VERSION_QUOTAS        9 /* also for freed volumes */
-#define NODE_STORE_VERSION_MAX           NODE_STORE_VERSION_QUOTAS
-#define NODE_STORE_CURVE_SIZE            32
-#define NODE_STORE_MESSAGE_HINT          "see docs/guides/damage.md, \"A damaged store\""
+#define NODE_STORE_VERSION      9 /* docs/internals/storage-format.md, "Versions" */
+#define NODE_STORE_VERSION_MIN  2 /* the first one that was released */
+#define NODE_STORE_CURVE_SIZE   32
+#define NODE_STORE_MESSAGE_HINT "see docs/guides/damage.md, \"A damaged store\""
 
 struct node_store_options {
     const char *path;
@@ -46,7 +42,6 @@ struct node_store_options {
 struct node_store {
     struct replica_id id;
     uint64_t generation;
-    unsigned long format; /* the version in FORMAT */
     uint8_t curve_public[NODE_STORE_CURVE_SIZE];
     uint8_t curve_secret[NODE_STORE_CURVE_SIZE];
     struct replica_kv *log, *map;
@@ -71,8 +66,6 @@ void node_store_close(struct node_store **store);
 /* Whether a node could open what is there, as far as its small records tell; changes nothing, and opens no
  * database. Errors: NOTFOUND (no store is there yet), and those of node_store_open; ret_message likewise. */
 int node_store_examine(const char *path, char **ret_message);
-/* Makes releases that do not know this version refuse the store. Errors: NOSPACE, IO. */
-int node_store_raise_format(struct node_store *store, unsigned long version);
 /* From its next opening on the store has another identity; all that is in it stays. Errors: NOSPACE, IO. */
 int node_store_renew(const struct node_store *store);
 /* The map was found damaged: closed and opened again, the store has one that is empty, to be rebuilt. */

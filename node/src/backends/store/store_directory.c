@@ -170,26 +170,14 @@ static int take_lock(struct node_store *store, char **ret_message)
 
 /* The records */
 
-int node_store_raise_format(struct node_store *store, unsigned long version)
+static int write_format(struct node_store *store, char **ret_message)
 {
     char text[64];
 
     assert(store->lock >= 0);
-    assert(version <= NODE_STORE_VERSION_MAX);
 
-    if (store->format >= version)
-        return 0;
-
-    snprintf(text, sizeof text, FORMAT_WORDS "%lu\n", version);
+    snprintf(text, sizeof text, FORMAT_WORDS "%d\n", NODE_STORE_VERSION);
     const int rv = store_record_write(store->directory, "FORMAT", text, strlen(text));
-    if (rv == 0)
-        store->format = version;
-    return rv;
-}
-
-static int write_format(struct node_store *store, char **ret_message)
-{
-    const int rv = node_store_raise_format(store, NODE_STORE_VERSION);
     return rv == 0 ? 0
                    : node_complain_once(ret_message, rv, "data: cannot write %s/FORMAT: %s", store->path,
                                         replica_error_text(rv));
@@ -218,13 +206,13 @@ static int read_format(const struct node_store *store, unsigned long *ret_versio
     if (version == 0 || *end != '\n')
         return node_complain_once(ret_message, REPLICA_E_CORRUPT,
                                   "data: %s/FORMAT is malformed; " NODE_STORE_MESSAGE_HINT, store->path);
-    if (version > NODE_STORE_VERSION_MAX)
+    if (version > NODE_STORE_VERSION)
         return node_complain_once(
             ret_message, REPLICA_E_VERSION,
             "data: %s was written by a newer version (format %lu; this is version " REMORA_VERSION
             ", which knows formats up to %d); run that version or a later one, or give another directory "
             "with --data",
-            store->path, version, NODE_STORE_VERSION_MAX);
+            store->path, version, NODE_STORE_VERSION);
     if (version < NODE_STORE_VERSION_MIN)
         return node_complain_once(ret_message, REPLICA_E_VERSION,
                                   "data: %s was written before the first release (format %lu), which this "
@@ -363,10 +351,14 @@ int store_directory_open(struct node_store *store, char **ret_message)
     if (rv == 0)
         /* Again, now that we have the lock: another node may have used it meanwhile. */
         rv = check_directory(store, ret_message);
+
+    unsigned long format = 0;
     if (rv == 0)
-        rv = read_format(store, &store->format, ret_message);
+        rv = read_format(store, &format, ret_message);
     /* The format is raised before anything is written that an older version would not understand. */
-    return rv == 0 ? write_format(store, ret_message) : rv;
+    if (rv == 0 && format < NODE_STORE_VERSION)
+        rv = write_format(store, ret_message);
+    return rv;
 }
 
 /* Looking only */

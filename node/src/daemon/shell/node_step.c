@@ -192,13 +192,7 @@ static int apply(struct node *node)
         replica_view_unseen_save(&node->unseen, &update->log);
     if (update->log.failed || update->map.failed) /* Its first write may have failed, so it can look empty. */
         return REPLICA_E_NOMEM;
-    /* An older release cannot decode such a record, and would call the store damaged. */
-    if ((update->features & GOSSIP_FEATURE_CLOUD_BUCKETS) != 0)
-        rv = node_store_raise_format(node->store, NODE_STORE_VERSION_CLOUD_BUCKETS);
-    /* Release 0.6 would ignore a quota, or restore a volume whose data is gone. */
-    if (rv == 0 && (update->features & (GOSSIP_FEATURE_QUOTAS | GOSSIP_FEATURE_FREE_DELETED)) != 0)
-        rv = node_store_raise_format(node->store, NODE_STORE_VERSION_QUOTAS);
-    if (rv == 0 && update->log.count > 0)
+    if (update->log.count > 0)
         rv = replica_kv_write(node->store->log, &update->log);
     if (rv == 0 && update->map.count > 0)
         rv = replica_kv_write(node->store->map, &update->map);

@@ -170,10 +170,9 @@ struct mount_saved {
     uint64_t device;      /* the mount's st_dev, set before it is served; 0: unknown */
     int32_t refusal_code; /* refused.c; 0: there is nothing to report */
     char refusal[MOUNT_MESSAGE_MAX];
-    size_t excess;          /* bytes by which the last rewrite exceeded its estimate */
-    bool has_failed;        /* the last rewrite */
-    bool is_foreign;        /* as restored (records.h) */
-    bool lacks_direct_mmap; /* An earlier release has answered INIT. */
+    size_t excess;   /* bytes by which the last rewrite exceeded its estimate */
+    bool has_failed; /* the last rewrite */
+    bool is_foreign; /* as restored (records.h) */
 };
 
 struct node_mounts {

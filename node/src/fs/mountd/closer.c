@@ -20,7 +20,7 @@
 
 #define FATE_SHIFT 8 /* in the reply, above the identity */
 
-/* The byte of the request that follows the opener. A node of 0.6 leaves it zero, and would take a crash for an exit. */
+/* The byte of the request that follows the opener. Without it, the helper of 0.7 reports no crashes. */
 #define KNOWS_CRASHES sizeof(pid_t)
 
 static void close_proc(int *fd)
@@ -178,9 +178,7 @@ void mountd_closer_serve(int socket, const struct mountd_message *request)
     pid_t opener;
     memcpy(&opener, request->packet.id, sizeof opener);
 
-    struct mountd_closer closer = mountd_closer_examine(request->packet.value, opener);
-    if (closer.fate == MOUNTD_CLOSER_CRASHED && request->packet.id[KNOWS_CRASHES] == 0)
-        closer.fate = MOUNTD_CLOSER_KILLED;
+    const struct mountd_closer closer = mountd_closer_examine(request->packet.value, opener);
     mountd_message_reply(socket, (int32_t)(closer.identity | closer.fate << FATE_SHIFT));
 }
 

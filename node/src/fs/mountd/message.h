@@ -42,10 +42,10 @@ enum mountd_kind {
     /* Another first request */
     MOUNTD_BIND, /* text: path, a zero byte, the path of a mount [the parent directory of each] */
 
-    /* Another first request, which 0.4 refuses with EPROTO */
+    /* Another first request */
     MOUNTD_LOOKUP, /* text: a path within the mount [FUSE]. The reply follows the kernel's lookup of it. */
 
-    /* Another first request, which 0.5 refuses with EPROTO */
+    /* Another first request */
     MOUNTD_CLOSER, /* value: a thread that is closing a file; id: the one that has opened it (closer.h) */
     MOUNTD_KINDS,
 };

@@ -40,16 +40,6 @@ void api_feature_require(struct api_call *call, uint32_t feature)
     api_request(call, &request, on_enabled, NULL);
 }
 
-/* Every member reads shared tags. An outdated node does not, and older members may still serve it. */
-uint32_t api_feature_defaults(struct api_call *call)
-{
-    const struct gossip_member *member = gossip_peer_member(api_peer(call));
-    return gossip_member_outdated_at(member, 0) != NULL
-               ? 0
-               : gossip_member_required_features(member) &
-                     (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_SHARED_TAGS);
-}
-
 void api_feature_pack(struct api_pack *out, uint32_t features)
 {
     api_pack_list(out, "features");

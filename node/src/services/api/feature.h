@@ -11,6 +11,6 @@ void api_feature_require(struct api_call *call, uint32_t feature);
 /* Packs the key "features" and the list of their names. Features of newer versions are left out. */
 void api_feature_pack(struct api_pack *out, uint32_t features);
 /* The features that a new volume gets unless its creator decides otherwise. */
-uint32_t api_feature_defaults(struct api_call *call);
+#define API_FEATURE_DEFAULTS (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_SHARED_TAGS)
 
 #endif

@@ -192,7 +192,7 @@ static void create(struct api_call *call)
     *creation = (struct creation){.node = api_node(call->api), .call = call};
     memcpy(creation->name, cloning->name, sizeof creation->name);
     request.control.name = creation->name;
-    request.control.features = api_feature_defaults(call);
+    request.control.features = API_FEATURE_DEFAULTS;
     if (source != NULL)
         place_like(source, &request.control);
     cloning->creation = creation;

@@ -106,7 +106,7 @@ int api_volume_settings_read_new(struct api_call *call, struct gossip_control_re
     if (!settings->has_frees_history)
         settings->has_frees_history = settings->frees_history = true;
     if (!api_params_find(call, "shared_tags", &(struct replica_pack_reader){0}))
-        request->features |= api_feature_defaults(call);
+        request->features |= API_FEATURE_DEFAULTS;
     return read_shared_tags(call, 0, request);
 }
 

@@ -166,7 +166,7 @@ static void test_only_released_formats_are_taken_up(void **state)
         store = open_store(place);
         assert_int_equal(store->generation, version); /* who was refused raised nothing */
         node_store_close(&store);
-        assert_true(holds(place, "FORMAT", "remora store 7\n")); /* from then on earlier versions refuse it */
+        assert_true(holds(place, "FORMAT", "remora store 9\n")); /* from then on earlier versions refuse it */
     }
 }
 

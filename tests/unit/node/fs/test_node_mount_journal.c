@@ -137,28 +137,6 @@ static void the_inbox_outlasts_rewrites_and_its_process(void **state)
     mount_journal_close(&journal);
 }
 
-/* Version 1 has the same header and records, without the inbox between them. */
-static void version_1_is_converted_from_either_file(void **state)
-{
-    (void)state;
-    for (size_t current = 0; current < MOUNT_JOURNAL_FILES; current++) {
-        const int fds[] = {memfd_create("journal", 0), memfd_create("journal", 0)};
-        const struct {
-            uint32_t magic, version;
-            uint64_t generation, length;
-            uint32_t kind, size, number;
-        } file = {.magic = 0x4a4d4d52, .version = 1, .generation = 1, .length = 12, .size = 4};
-        struct mount_journal journal;
-        assert_int_equal(write(fds[current], &file, sizeof file), sizeof file);
-        assert_int_equal(mount_journal_open(&journal, fds), 0);
-        assert_memory_equal(journal.inbox, (uint8_t[MOUNT_JOURNAL_INBOX_SIZE]){0}, MOUNT_JOURNAL_INBOX_SIZE);
-        append_number(&journal, 1);
-        mount_journal_commit(&journal);
-        assert_int_equal(count_records(&journal), 2);
-        mount_journal_close(&journal);
-    }
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -166,7 +144,6 @@ int main(void)
         cmocka_unit_test(a_writer_that_dies_at_any_moment_leaves_whole_commits),
         cmocka_unit_test(a_journal_that_has_lost_a_record_is_invalid_until_it_is_rewritten),
         cmocka_unit_test(the_inbox_outlasts_rewrites_and_its_process),
-        cmocka_unit_test(version_1_is_converted_from_either_file),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

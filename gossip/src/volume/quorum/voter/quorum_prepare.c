@@ -415,9 +415,8 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
         return 0;
     }
     if (rv == REPLICA_E_QUOTA) {
-        const int code = quorum_quota_refusal(quorum, &prepare->writer);
         answer_prepare(attached, volume, prepare,
-                       (struct verdict){.verdict = QUORUM_VERDICT_REFUSED, .code = code}, time, update);
+                       (struct verdict){.verdict = QUORUM_VERDICT_REFUSED, .code = rv}, time, update);
         prepare->done = true;
         return 0;
     }

@@ -85,10 +85,3 @@ int quorum_quota_continue(const struct gossip_quorum *quorum, const struct attac
     prepare->quota = NULL;
     return 0;
 }
-
-/* An older writer would report an unknown error. */
-int quorum_quota_refusal(const struct gossip_quorum *quorum, const struct replica_id *writer)
-{
-    return control_feature_is_lacking(quorum->control, writer, GOSSIP_FEATURE_QUOTAS) ? REPLICA_E_NOSPACE
-                                                                                      : REPLICA_E_QUOTA;
-}

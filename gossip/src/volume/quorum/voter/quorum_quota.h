@@ -12,7 +12,5 @@ int quorum_quota_begin(const struct attached_volume *attached, const struct goss
 int quorum_quota_continue(const struct gossip_quorum *quorum, const struct attached_volume *attached,
                           const struct gossip_volume *volume, struct prepare *prepare,
                           struct gossip_update *update);
-/* The code by which that writer understands the refusal. */
-int quorum_quota_refusal(const struct gossip_quorum *quorum, const struct replica_id *writer);
 
 #endif

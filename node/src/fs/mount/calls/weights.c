@@ -31,7 +31,6 @@ bool mount_weights_bypass_cache(fuse_req_t req, struct mount_inode *inode)
         return false;
     pthread_mutex_lock(&mount->inodes.lock);
     const bool may_bypass = mount_found_is_large(&inode->found) && inode->opens == 1 &&
-                            !mount->saved.lacks_direct_mmap &&
                             wire_offers(&mount->saved.init.body, WIRE_DIRECT_IO_ALLOW_MMAP);
     pthread_mutex_unlock(&mount->inodes.lock);
     return may_bypass && !node_file_source_is_local(inode->file) && mount_weights_is_model(mount, inode) &&

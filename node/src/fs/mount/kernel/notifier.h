@@ -70,7 +70,7 @@ void mount_notifier_enter(int argc, char **argv);
 #define NOTIFIER_VERSION     1 /* of this protocol: the helper's notifier may be of another release */
 #define NOTIFIER_MESSAGE_MAX (sizeof(struct mount_notifier_header) + 2 * (size_t)MOUNT_NOTIFIER_BATCH)
 #define NOTIFIER_SYNC        (-1) /* the code of a notice that is not the kernel's: a notifier_sync, and the path */
-#define NOTIFIER_EXTEND      (-2) /* another one: a fuse_notify_store_out without its data. 0.4 ignores it. */
+#define NOTIFIER_EXTEND      (-2) /* another one: a fuse_notify_store_out without its data. */
 /* With n = 0 it is a lookup, and numbers[0] says where the part of the path within the mount begins. */
 struct notifier_sync {
     uint64_t n, numbers[MOUNT_NOTIFIER_SYNC_MAX];

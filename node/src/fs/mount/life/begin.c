@@ -59,8 +59,7 @@ static bool covers_store(const struct node_mount *mount)
 /* Mounts at the path, and seals the directory beneath. beneath: from mount_hidden_open; borrowed. */
 static int cover_directory(struct node_mount *mount, int beneath)
 {
-    /* fusermount3 refuses a directory that its user cannot write to. Release 0.5 does not lift a seal, so it
-     * could not mount there again after a rollback. */
+    /* fusermount3 refuses a directory that its user cannot write to. */
     const bool needs_writable = geteuid() != 0 && !mountd_client_has_helper();
     const bool was_sealed = mount_seal_read(beneath) == MOUNT_SEAL_SEALED;
 

@@ -1,5 +1,5 @@
 /* A lock claims the path and the id of its file. The id covers renames and hard links. The path covers files without a committed
- * id, and the holders of release 0.3. */
+ * id. */
 #include "fs/mount/locks/shared_locks.h"
 
 #include "fs/mount/calls/handles.h"

@@ -19,7 +19,7 @@ struct mount_journal_file {
     uint8_t inbox[MOUNT_JOURNAL_INBOX_SIZE]; /* unused in the second file */
     uint8_t records[];
 };
-#define HEADER_SIZE offsetof(struct mount_journal_file, inbox) /* In version 1, the records start here. */
+#define HEADER_SIZE offsetof(struct mount_journal_file, inbox)
 
 struct frame {
     uint32_t kind, size;
@@ -105,14 +105,13 @@ static int open_current(struct mount_journal *journal)
 {
     struct mount_journal_file header;
     struct stat status;
-    size_t start = 0; /* of the records */
+    const size_t start = sizeof header; /* of the records */
     for (unsigned i = 0; i < MOUNT_JOURNAL_FILES; i++) {
         if (pread(journal->fds[i], &header, HEADER_SIZE, 0) != HEADER_SIZE || header.magic != MAGIC ||
             header.generation <= journal->generation)
             continue;
-        if (header.version == 0 || header.version > MOUNT_JOURNAL_VERSION)
+        if (header.version != MOUNT_JOURNAL_VERSION)
             return REPLICA_E_MISMATCH;
-        start = header.version == 1 ? HEADER_SIZE : sizeof header;
         journal->current = i;
         journal->generation = header.generation;
         journal->length = header.length;
@@ -124,30 +123,6 @@ static int open_current(struct mount_journal *journal)
     return map_file(journal, (size_t)status.st_size);
 }
 
-struct conversion {
-    struct mount_journal *journal, old;
-};
-
-static void copy_old_records(void *context)
-{
-    struct conversion *conversion = context;
-    uint8_t *at = extend_records(conversion->journal, conversion->old.length);
-    if (at != NULL)
-        memcpy(at, (const uint8_t *)conversion->old.file + HEADER_SIZE, conversion->old.length);
-}
-
-static int convert_version_1(struct mount_journal *journal)
-{
-    struct conversion conversion = {.journal = journal, .old = *journal};
-    int rv;
-    journal->file = NULL;
-    rv = mount_journal_rewrite(journal, copy_old_records, &conversion);
-    unmap_file(&conversion.old);
-    if (rv == 0)
-        memset(journal->inbox, 0, MOUNT_JOURNAL_INBOX_SIZE); /* Records may have been there. */
-    return rv;
-}
-
 int mount_journal_open(struct mount_journal *journal, const int fds[MOUNT_JOURNAL_FILES])
 {
     int rv;
@@ -155,10 +130,6 @@ int mount_journal_open(struct mount_journal *journal, const int fds[MOUNT_JOURNA
     rv = open_current(journal);
     if (rv == 0)
         rv = map_inbox(journal);
-    if (rv == 0 && journal->file->version == 1)
-        rv = convert_version_1(journal);
-    if (rv == 0)
-        journal->file->version = MOUNT_JOURNAL_VERSION;
     if (rv != 0)
         mount_journal_close(journal);
     return rv;

@@ -19,8 +19,7 @@
 #include <stdint.h>
 
 #define MOUNT_JOURNAL_FILES 2
-/* Of the file header and of records.h. Version 1 lacks the inbox, and is converted. Version 2 only lacks some records and
- * fields. A node refuses a later version. */
+/* Of the file header and of records.h. A node refuses any other version. */
 #define MOUNT_JOURNAL_VERSION    3
 #define MOUNT_JOURNAL_INBOX_SIZE 32768
 

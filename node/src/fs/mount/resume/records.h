@@ -11,11 +11,11 @@
 /* Each comment gives the body. A later record about the same object replaces an earlier one. */
 enum mount_record_kind {
     RECORD_MOUNT = 1,      /* record_mount, path; the first record */
-    RECORD_INIT = 2,       /* the kernel's INIT request, uint64 device; release 0.4 omits and ignores that */
+    RECORD_INIT = 2,       /* the kernel's INIT request, uint64 device */
     RECORD_REFUSAL = 3,    /* int32 code, message; code 0: it has been reported (refused.c) */
     RECORD_DETACHED = 4,   /* empty: the mount outlives its path (temporary.h) */
-    RECORD_OPTIONS = 8,    /* as mount_options_encode; only if the mount has options that release 0.4 lacks */
-    RECORD_CACHE_TIME = 9, /* uint32 milliseconds; only if the mount has a cache time */
+    RECORD_OPTIONS = 8,    /* as mount_options_encode */
+    RECORD_CACHE_TIME = 9, /* uint32 milliseconds; only release 0.7 writes it */
     RECORD_INODE = 10,     /* record_inode */
     RECORD_LOOKUPS = 11,   /* record_lookups, and perhaps record_save_order */
     RECORD_NAME = 12,      /* record_name, name */
@@ -49,8 +49,7 @@ enum record_mount_flag {
     RECORD_GROUP_WRITES = 2,
     RECORD_PRELOADS = 4,
     RECORD_MAPS_DIRECT = 8, /* The answer to INIT accepts WIRE_DIRECT_IO_ALLOW_MMAP, if it is offered. */
-    RECORD_SHARED_MAPS_DIRECT =
-        16, /* The same for a shared mount, where release 0.4 sets the other flag in vain. */
+    RECORD_SHARED_MAPS_DIRECT = 16, /* The same for a shared mount. Only release 0.7 reads these two. */
 };
 
 struct record_mount {
@@ -60,7 +59,7 @@ struct record_mount {
     uint8_t flags; /* enum record_mount_flag */
     uint8_t verifies;
     uint8_t is_shared;
-    uint32_t read_timeout_ms; /* Release 0.2 has left these bytes zero. */
+    uint32_t read_timeout_ms;
 };
 
 enum record_inode_flag {
@@ -71,7 +70,6 @@ enum record_inode_flag {
     RECORD_HAS_OLD_PAGES = 16,
     RECORD_IS_RETAINED = 32,
     RECORD_IS_NEWEST = 64, /* of a lineage */
-    /* 128 is taken: journals of release 0.3 can have it. */
     RECORD_IS_MISPLACED = 512,
     RECORD_IS_SET_ASIDE = 1024,
     RECORD_HAS_SWITCHED = 2048,
@@ -97,8 +95,7 @@ struct record_lookups {
     uint64_t inode, lookups;
 };
 
-/* It follows a record_lookups if the file has been saved or locked (struct mount_inode_save). Release 0.6
- * ignores it there, but would refuse a longer record_inode. */
+/* It follows a record_lookups if the file has been saved or locked (struct mount_inode_save). */
 struct record_save_order {
     uint64_t number, locked_at;
 };
@@ -129,7 +126,7 @@ struct record_open {
     uint64_t handle, inode, is_writer;
 };
 
-/* It follows a record_open, unless release 0.6 has written that (struct mount_opening). */
+/* It follows a record_open (struct mount_opening). */
 struct record_opening {
     int32_t thread;
     uint16_t access;
@@ -153,7 +150,7 @@ struct record_lock {
     int32_t pid;
     uint16_t type;
     uint8_t is_flock, may_be_released;
-    uint64_t path_key, id, is_lost; /* since version 3 */
+    uint64_t path_key, id, is_lost;
 };
 
 /* The fields are those of struct gossip_lock_session. */

@@ -49,29 +49,7 @@
     X(id, lock->id)                                                                                          \
     X(is_lost, lock->is_lost)
 
-static void read_options(struct record_mount record, struct node_mount_options *options)
-{
-    OPTION_FIELDS(RECORD_RESTORE)
-    options->group_writes = record.flags & RECORD_GROUP_WRITES;
-    options->preloads = record.flags & RECORD_PRELOADS;
-}
-
 /* Saving; the lock of inodes is held */
-
-/* Release 0.4 refuses a journal with RECORD_OPTIONS. Without need for it, the mount survives a rollback. */
-static void save_other_options(struct node_mount *mount, const struct record_mount *record)
-{
-    struct node_mount_options saved = MOUNT_OPTIONS_DEFAULT;
-    uint8_t encoded[MOUNT_OPTIONS_RECORD_MAX];
-
-    read_options(*record, &saved);
-    saved.cache_time_ms = mount->options.cache_time_ms;
-    if (mount_options_agree(&saved, &mount->options, 0))
-        return;
-
-    const size_t n = mount_options_encode(&mount->options, encoded);
-    mount_journal_append(&mount->inodes.journal, RECORD_OPTIONS, encoded, n, NULL, 0);
-}
 
 static uint8_t direct_mmap_flag(const struct node_mount *mount)
 {
@@ -82,8 +60,7 @@ static void save_mount(struct node_mount *mount)
 {
     const struct node_mount_options *options = &mount->options;
     struct record_mount record = {
-        .flags = (uint8_t)((options->preloads ? RECORD_PRELOADS : 0) |
-                           (mount->saved.lacks_direct_mmap ? 0 : direct_mmap_flag(mount)))};
+        .flags = (uint8_t)((options->preloads ? RECORD_PRELOADS : 0) | direct_mmap_flag(mount))};
     if (options->fd >= 0 && !mount->is_displaced)
         record.flags |= RECORD_IS_FOREIGN;
     if ((record.flags & RECORD_IS_FOREIGN) != 0 && options->group_writes)
@@ -92,14 +69,12 @@ static void save_mount(struct node_mount *mount)
     OPTION_FIELDS(RECORD_SAVE)
     mount_journal_append(&mount->inodes.journal, RECORD_MOUNT, &record, sizeof record, mount->path,
                          strlen(mount->path));
-    if (options->cache_time_ms != 0)
-        mount_journal_append(&mount->inodes.journal, RECORD_CACHE_TIME, &options->cache_time_ms,
-                             sizeof options->cache_time_ms, NULL, 0);
-    save_other_options(mount, &record);
+
+    uint8_t encoded[MOUNT_OPTIONS_RECORD_MAX];
+    const size_t n = mount_options_encode(options, encoded);
+    mount_journal_append(&mount->inodes.journal, RECORD_OPTIONS, encoded, n, NULL, 0);
 }
 
-/* Release 0.5 refuses a journal with this record, and so disconnects only this mount. It would ignore a flag,
- * take this mount for the later one at the same path, and unmount that one in its place. */
 static void save_detached(struct node_mount *mount)
 {
     mount_journal_append(&mount->inodes.journal, RECORD_DETACHED, "", 0, NULL, 0);
@@ -301,9 +276,11 @@ static int restore_mount(struct node_mount *mount, struct mount_record *from)
         !take_text(from, mount->path, sizeof mount->path))
         return REPLICA_E_CORRUPT;
     MOUNT_FIELDS(RECORD_RESTORE)
-    read_options(record, &mount->options);
+    struct node_mount_options *options = &mount->options;
+    OPTION_FIELDS(RECORD_RESTORE)
+    options->group_writes = record.flags & RECORD_GROUP_WRITES;
+    options->preloads = record.flags & RECORD_PRELOADS;
     mount->saved.is_foreign = record.flags & RECORD_IS_FOREIGN;
-    mount->saved.lacks_direct_mmap = !(record.flags & direct_mmap_flag(mount));
     return 0;
 }
 
@@ -315,11 +292,9 @@ static int restore_cache_time(struct node_mount_options *options, struct mount_r
 
 static int restore_init(struct mount_saved *saved, struct mount_record *from)
 {
-    if (!mount_journal_shift(from, &saved->init, sizeof saved->init))
+    if (!mount_journal_shift(from, &saved->init, sizeof saved->init) ||
+        !mount_journal_shift(from, &saved->device, sizeof saved->device))
         return REPLICA_E_CORRUPT;
-
-    if (!mount_journal_shift(from, &saved->device, sizeof saved->device))
-        saved->device = 0;
     return 0;
 }
 
@@ -335,8 +310,8 @@ static int restore_lock(struct mount_locks *locks, struct mount_record *from)
 {
     struct record_lock record = {0};
     struct mount_lock *lock = &(struct mount_lock){0};
-    const size_t size = from->size < sizeof record ? offsetof(struct record_lock, path_key) : sizeof record;
-    if (!mount_journal_shift(from, &record, size) || record.first > record.last || record.last > INT64_MAX ||
+    if (!mount_journal_shift(from, &record, sizeof record) || record.first > record.last ||
+        record.last > INT64_MAX ||
         (record.type != F_RDLCK && record.type != F_WRLCK && record.type != F_UNLCK))
         return REPLICA_E_CORRUPT;
     LOCK_FIELDS(RECORD_RESTORE)

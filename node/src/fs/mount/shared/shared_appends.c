@@ -32,7 +32,7 @@ bool mount_shared_appends_bypass_cache(const struct node_mount *mount, const str
     const int access = info->flags & O_ACCMODE;
     if (access != O_RDWR)
         return access == O_WRONLY;
-    return !mount->saved.lacks_direct_mmap && wire_offers(&mount->saved.init.body, WIRE_DIRECT_IO_ALLOW_MMAP);
+    return wire_offers(&mount->saved.init.body, WIRE_DIRECT_IO_ALLOW_MMAP);
 }
 
 /* The ranges of a file. Bytes from `placed` to `size` have been appended here, and may still move. */

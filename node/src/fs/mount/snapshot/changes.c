@@ -280,7 +280,6 @@ static void show_move(struct node_mount *mount, const struct replica_id *tree, i
     forget_comparison(mount);
 }
 
-/* A mount that is resumed from the journal of release 0.4 knows only the time of its last move. */
 void mount_changes_show(struct node_mount *mount, const struct replica_view_options *view)
 {
     struct mount_inodes *inodes = &mount->inodes;

@@ -163,8 +163,11 @@ static void execute_late(struct world_bucket *bucket, uint64_t until_ms)
             bucket->now_ms = request.due_ms;
         const size_t objects_n = bucket->objects_n;
         (void)server_execute(bucket, &request, NULL);
-        if (bucket->objects_n > objects_n)
-            objects_find(bucket, request.path)->is_late = true;
+        if (bucket->objects_n > objects_n) {
+            struct object *created = objects_find(bucket, request.path);
+            created->is_late = true;
+            created->was_in_flight = request.was_in_flight;
+        }
         server_close_request(&request);
     }
 }

@@ -389,9 +389,17 @@ static void send_body(struct transfer *transfer)
         plan(transfer, ARRIVING, after_latency(transfer));
 }
 
+/* From now on, the sender can no longer prevent that the request arrives. */
+static void leave_to_network(struct transfer *transfer)
+{
+    transfer->request.was_in_flight = !oracle_bucket_erase_has_ended(bucket_of(transfer), &transfer->request);
+}
+
 static void repeat_later(struct transfer *transfer)
 {
     struct world_bucket *bucket = bucket_of(transfer);
+
+    leave_to_network(transfer);
     server_delay(bucket, &transfer->request,
                  transfer->world->now_ms + draw_between(&transfer->random, 0, bucket->faults.late_ms));
 }
@@ -617,6 +625,8 @@ static void give_up(struct transfer *transfer)
     struct world *world = transfer->world;
     if (transfer->stage != ARRIVING)
         return;
+
+    leave_to_network(transfer);
     if (transfer->verdict == WORLD_BUCKET_HOLD) {
         world->abandoned = world_grow(world->abandoned, world->abandoned_n, &world->abandoned_capacity,
                                       sizeof *world->abandoned);

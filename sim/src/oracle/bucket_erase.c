@@ -80,32 +80,50 @@ static bool has_mark(const struct world_bucket *bucket, const char *address, uin
     return false;
 }
 
-/* An erasure ends by deleting its mark and the owner. A request that the network has held until then still arrives. */
-static bool comes_after_erasure(const struct world_bucket *bucket, const char *address,
-                                const struct request *request)
+/* An erasure ends by deleting its mark and the owner. Returns the world of the erased volume, or NULL. */
+static const struct world *find_ended_erasure(const struct world_bucket *bucket,
+                                              const struct request *request)
 {
-    char prefix[WORLD_BUCKET_PATH_SIZE];
-    snprintf(prefix, sizeof prefix, "%s/", address);
-    if (request->due_ms == 0 || has_owner(bucket, prefix))
-        return false;
+    char prefix[WORLD_BUCKET_PATH_SIZE], erased[WORLD_BUCKET_PATH_SIZE];
+
+    snprintf(prefix, sizeof prefix, "%.*s", (int)request->address_size, request->path);
+    if (has_owner(bucket, prefix))
+        return NULL;
 
     for (size_t i = 0; i < bucket->worlds_n; i++) {
         const struct world *world = bucket->worlds[i];
 
         for (size_t at = 0; at < world->oracle->volumes_n; at++) {
             const struct data_watched *data = &world->oracle->volumes[at].data;
-            const bool is_erased = data->is_erasing && strcmp(data->bucket.address, address) == 0;
-            if (oracle_excuse(world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN, is_erased))
-                return true;
+
+            write_prefix(data, erased);
+            if (data->is_erasing && strcmp(erased, prefix) == 0)
+                return world;
         }
     }
-    return false;
+    return NULL;
+}
+
+bool oracle_bucket_erase_has_ended(const struct world_bucket *bucket, const struct request *request)
+{
+    return find_ended_erasure(bucket, request) != NULL;
+}
+
+/* A request that the network has held until the end of an erasure still arrives. But a node that sends one
+ * afterwards has failed to stop writing, even if that request is delayed too. */
+static bool comes_after_erasure(const struct world_bucket *bucket, const struct request *request)
+{
+    if (!request->was_in_flight)
+        return false;
+
+    const struct world *world = find_ended_erasure(bucket, request);
+    return world != NULL && oracle_excuse(world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN, true);
 }
 
 bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address,
                                const struct request *request, const struct bucket_key *point)
 {
-    if (!has_mark(bucket, address, point->epoch) && !comes_after_erasure(bucket, address, request))
+    if (!has_mark(bucket, address, point->epoch) && !comes_after_erasure(bucket, request))
         return false;
 
     const struct replica_hash key = key_of(request->path);
@@ -206,7 +224,7 @@ static bool has_lost_voter(struct place place)
 static bool came_too_late(struct place place, size_t at)
 {
     return oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
-                         place.world->options.bucket->objects[at].is_late);
+                         place.world->options.bucket->objects[at].was_in_flight);
 }
 
 /* Another upload that arrives after the erasure stays, even if it has the name of an erased object. */

@@ -1,4 +1,5 @@
 """Mixed work over five nodes that are killed, paused and replaced: nothing acknowledged is lost, and what they take does not grow.
+Programs use the API and the commands, and a trainer deploys from its mount to a server's, through a bucket and a moving tag.
 
 REMORA_SOAK_SECONDS says how long, ten minutes in `sh tests/run.sh full`; what grows shows after half an hour. With REMORA_SOAK_KEEP=DIR
 a soak that fails leaves the nodes' logs and data there."""
@@ -11,8 +12,13 @@ import shutil
 import time
 import unittest
 
+import msgpack
+
+import bucket_cluster
 import remora
 import soak
+import soak_deploys
+from mounting import mounted, needs_fuse
 
 SECONDS = int(os.environ.get("REMORA_SOAK_SECONDS", 600))
 KEEP = os.environ.get("REMORA_SOAK_KEEP")
@@ -28,12 +34,12 @@ os.environ.setdefault("ASAN_OPTIONS", "quarantine_size_mb=16")  # freed memory t
 
 class Hand:
     """Kills nodes every few seconds and starts them again, pauses some, and now and then takes one its disk, as soon as the last that lost
-    it was replaced. In a plain build a founder and the cache are spared: who lives on shows what grows. Of the others, each is for a while."""
+    it was replaced. A founder and the cache are spared: they have the mounts, and show what grows. Of the others, each is for a while."""
 
     def __init__(self, cluster, writers):
         self.rng = random.Random(1)
         self.nodes = cluster.nodes
-        self.mortal = cluster.nodes if remora.SLOW > 1 else cluster.nodes[1:4]
+        self.mortal = cluster.nodes[1:4]
         self.writers = writers
         self.counts = collections.Counter()
         self.wiped_at = time.monotonic()
@@ -98,17 +104,26 @@ class Hand:
         self.wiped_at = time.monotonic()
 
 
+def describe(writers, readers, server, hand):
+    done = {"commits": sum(writer.acknowledged for writer in writers), "cut off": sum(writer.cuts for writer in writers),
+            "looks": sum(reader.looks for reader in readers), "in vain": sum(reader.failures for reader in readers),
+            "deploys served": len(server.loaded), **hand.counts}
+    return ", ".join(f"{n} {what}" for what, n in done.items())
+
+
 @unittest.skipUnless(remora.LONG or "REMORA_SOAK_SECONDS" in os.environ, "minutes of luck: sh tests/run.sh full")
 class Soak(unittest.TestCase):
     def test_nothing_is_lost_and_nothing_grows(self):
-        options = ["--history", "0", "--replace-after", str(REPLACE_S)]
-        founders = remora.Cluster(3, arguments=options)
+        options = ["--history", "0", "--replace-after", str(REPLACE_S), *soak_deploys.SETTINGS]
+        founders = bucket_cluster.BucketCluster(3, arguments=options)
         for node in founders.nodes:
             soak.observed(node)
         with founders as cluster:
             try:
-                soak.observed(cluster.add("n4", "--vote", *options)).start().wait_cluster()
-                soak.observed(cluster.add("cache", "--cache-size", "32M", *options)).start().wait_cluster()
+                for node, environment in ((cluster.add("n4", "--vote", *options), cluster.server.environment()),
+                                          (cluster.add("cache", "--cache-size", "32M", *options), cluster.server.cache_environment())):
+                    node.environment = environment
+                    soak.observed(node).start().wait_cluster()
                 self.soak(cluster)
             except BaseException:
                 if KEEP:
@@ -121,24 +136,33 @@ class Soak(unittest.TestCase):
         writers = [soak.Writer(f"w{i}", VOLUMES[i % len(VOLUMES)], node) for i, node in enumerate(cluster.nodes)]
         readers = [soak.Reader(f"r{i}", cluster.nodes, writers, cluster.directory) for i in range(2)]
         hand, figures = Hand(cluster, writers), soak.Figures(cluster.nodes, GROWTH_MAX)
+
+        cluster.create("runs")
+        cluster[1].cli("tag", "runs", soak_deploys.TAG)
+        with (mounted(cluster[5], "runs", name="trainer") as runs,
+              mounted(cluster[1], f"runs@{soak_deploys.TAG}", "--follow=warm", name="server") as model):
+            trainer = soak_deploys.Trainer(cluster[5], "runs", runs)
+            server = soak_deploys.Server(model, trainer)
+            self.work([*writers, *readers, trainer, server, hand, figures], lambda: describe(writers, readers, server, hand))
+            problems = figures.grown()
+            remora.wait_for("the server has the last deploy", lambda: server.load() >= trainer.deployed)
+
+        self.everywhere(cluster, writers)
+        self.assertGreater(min(writer.acknowledged for writer in writers), SECONDS / 20 / remora.SLOW)
+        self.assertGreater(len(server.loaded), SECONDS / 60 / remora.SLOW)
+        if SECONDS >= FLAT_FROM_S:
+            self.assertEqual(problems, [])
+
+    @staticmethod
+    def work(workers, describe_work):
         began = reported = time.monotonic()
-        with remora.Threads(*writers, *readers, hand, figures) as threads:
+        with remora.Threads(*workers) as threads:
             while time.monotonic() < began + SECONDS and not threads.problems:
                 time.sleep(0.5)
                 if time.monotonic() > reported + REPORT_EVERY_S:
                     reported = time.monotonic()
-                    self.report(reported - began, writers, readers, hand)
-        self.report(time.monotonic() - began, writers, readers, hand)
-        problems = figures.grown()
-        self.everywhere(cluster, writers)
-        self.assertGreater(min(writer.acknowledged for writer in writers), SECONDS / 20 / remora.SLOW)
-        if SECONDS >= FLAT_FROM_S:
-            self.assertEqual(problems, [])
-
-    def report(self, seconds, writers, readers, hand):
-        done = {"commits": sum(writer.acknowledged for writer in writers), "cut off": sum(writer.cuts for writer in writers),
-                "looks": sum(reader.looks for reader in readers), "in vain": sum(reader.failures for reader in readers), **hand.counts}
-        print(f"{seconds / 60:.1f} minutes: {', '.join(f'{n} {what}' for what, n in done.items())}", flush=True)
+                    print(f"{(reported - began) / 60:.1f} minutes: {describe_work()}", flush=True)
+        print(f"in all: {describe_work()}", flush=True)
 
     def everywhere(self, cluster, writers):
         """Each node shows exactly what was acknowledged, and has nothing to complain of."""
@@ -148,13 +172,14 @@ class Soak(unittest.TestCase):
                     found = soak.tree_of(api, api.view(writer.volume, read_only=True), writer.name)
                 self.assertEqual(soak.differences(writer.tree, found), [], f"{node.name}: {writer.name}")
             self.assertEqual(soak.alarms(node), [], node.name)
-        for volume in VOLUMES:
+        for volume in *VOLUMES, "runs":
             cluster[1].cli("volume", "fsck", volume)
 
 
+@needs_fuse
 class Control(unittest.TestCase):
     def test_growth_is_reported(self):
-        """The test itself makes a node use more descriptors and disk space in the second half."""
+        """The test itself makes a node use more of each resource in the second half."""
         cluster = remora.Cluster(1)
         node = soak.observed(cluster[1])
         self.enterContext(cluster)
@@ -163,13 +188,16 @@ class Control(unittest.TestCase):
         figures.sample(0, node)
         first_half_s = time.monotonic() - figures.began
 
-        for _ in range(50):
-            self.enterContext(node.api()).call("node.info")
+        for _ in range(50):  # Each connection takes a descriptor, and memory for the request that it never finishes.
+            self.enterContext(node.api()).socket.sendall(msgpack.packb([0, 1, "node.info", [{"": bytes(soak.MIB // 2)}]])[:-1])
+        tops = [self.enterContext(mounted(node, "v", name=f"m{i}")) for i in range(8)]
         node.cli("put", "v", "-", "/large", input=os.urandom(64 * soak.MIB))
         time.sleep(first_half_s)  # The first sample must lie before the middle.
+        for top in tops:  # A mount has threads while it is in use.
+            os.listdir(top)
         figures.sample(0, node)
 
-        self.assertLessEqual({"descriptors", "disk"}, {problem.split()[1] for problem in figures.grown()})
+        self.assertEqual({problem.split()[1] for problem in figures.grown()}, set(GROWTH_MAX))
 
 
 if __name__ == "__main__":

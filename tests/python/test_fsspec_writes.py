@@ -192,6 +192,55 @@ def test_a_transaction_includes_nested_transactions_and_open_files(fs, volume, v
     assert len(volume.log()) == 1
 
 
+def replace_by_writing(fs, v):
+    fs.rm(f"{v}/data", recursive=True)
+    assert not fs.exists(f"{v}/data") and fs.ls(v, detail=False) == [f"{v}/staged"]
+    fs.mkdir(f"{v}/data")
+    fs.pipe_file(f"{v}/data/0", b"new", mode="create")
+    fs.rm_file(f"{v}/staged/0")
+    fs.rmdir(f"{v}/staged")
+
+
+def replace_by_moving(fs, v):
+    fs.rm(f"{v}/data", recursive=True)
+    fs.mv(f"{v}/staged", f"{v}/data", recursive=True)
+
+
+def replace_by_copying(fs, v):
+    fs.pipe(f"{v}/data/2", b"superseded")
+    fs.rm(f"{v}/data/*")
+    for _ in range(2):
+        fs.copy(f"{v}/staged/0", f"{v}/data/0")
+    fs.rm(f"{v}/staged", recursive=True)
+    assert fs.cat_file(f"{v}/data/0") == b"new"
+
+
+@pytest.mark.parametrize("replace", [replace_by_writing, replace_by_moving, replace_by_copying])
+def test_a_transaction_replaces_a_data_set_or_keeps_it(fs, volume, v, replace):
+    before = {"data/0": b"old", "data/1": b"old", "staged/0": b"new"}
+    fs.pipe({f"{v}/{path}": data for path, data in before.items()})
+
+    with pytest.raises(ZeroDivisionError), fs.transaction:
+        replace(fs, v)
+        raise ZeroDivisionError
+    assert committed(volume) == before
+
+    with fs.transaction:
+        replace(fs, v)
+        assert committed(volume) == before
+    assert committed(volume) == {"data/0": b"new"}
+    assert len(volume.log()) == len(before) + 1
+
+
+def test_a_move_between_volumes_does_not_commit_the_removals_of_a_transaction(fs, volume, v):
+    other = remora.Volume.from_name(f"{v}-2", create_if_missing=True)
+    fs.pipe({f"{v}/removed": b"1", f"{v}/moved": b"2"})
+    with pytest.raises(remora.Invalid, match="another volume"), fs.transaction:
+        fs.rm(f"{v}/removed")
+        fs.mv(f"{v}/moved", f"{other.name}/moved")
+    assert (committed(volume), committed(other)) == ({"removed": b"1", "moved": b"2"}, {})
+
+
 def test_files_are_published_after_a_commit_has_failed(fs, volume, v):
     with pytest.raises(OSError, match="nested"), fs.transaction:
         fs.pipe(f"{v}/cancelled", b"1")

@@ -1,4 +1,5 @@
-"""The node keeps the closed files of a program that ends abnormally before its commit."""
+"""The closed files of a program that ends before its commit are published, or else kept by the node."""
+import gc
 import json
 import os
 import signal
@@ -47,10 +48,9 @@ def await_kept(node, volume):
 @pytest.mark.parametrize("ending, after, warns", [
     (TERMINATE, "", False),
     ("os.kill(os.getpid(), signal.SIGKILL)", "", False),
-    (HANDLER + TERMINATE, "", True),
-    (HANDLER + "return volume", TERMINATE, True),
     ("raise RuntimeError", "", True),
-], ids=["sigterm", "sigkill", "handler", "handler-global", "exception"])
+    ("import contextlib\n    with contextlib.suppress(OSError): volume.commit(group='g', size=2, rank=0, timeout=0.1)", "", True),
+], ids=["sigterm", "sigkill", "exception", "failed-group"])
 def test_the_files_can_be_published_later(node, volume, ending, after, warns):
     logged = run(volume, ending, after)
     label = await_kept(node, volume)
@@ -63,30 +63,64 @@ def test_the_files_can_be_published_later(node, volume, ending, after, warns):
     nodes.wait_for("the view is closed", lambda: not kept(node, volume))
 
 
-@pytest.mark.parametrize("program", [
-    "signal(SIGTERM, lambda *_: None)\ndef main(): v = write(); raise_signal(SIGTERM)\nmain()",
-    "signal(SIGTERM, lambda *_: None); v = [write()]; v.append(v); raise_signal(SIGTERM); del v; gc.collect(); remora.Volume.from_name(NAME).listdir()",
-    "v = write(); signal(SIGTERM, lambda *_: (signal(SIGTERM, SIG_IGN), sys.exit(143))); raise_signal(SIGTERM)",
-    "old = signal(SIGTERM, lambda *_: sys.exit(143))\ntry: v = write(); raise_signal(SIGTERM)\nfinally: signal(SIGTERM, old)",
-    "import asyncio\nasync def main(): asyncio.get_running_loop().add_signal_handler(SIGTERM, sys.exit, 143); v = write(); "
-    "raise_signal(SIGTERM); await asyncio.Future()\nasyncio.run(main())",
-    "import multiprocessing\ndef main(): v = write(); 1 / 0\nmultiprocessing.get_context('fork').Process(target=main).start()",
-], ids=["flag", "cycle", "ignored", "restored", "asyncio", "child"])
-def test_a_failure_that_looks_like_a_normal_end(node, volume, program):
-    logged = run_program(f"""
-import gc, sys, remora
-from signal import SIG_IGN, SIGTERM, raise_signal, signal
-NAME = {volume.name!r}
-def write():
-    volume = remora.Volume.from_name(NAME)
+@pytest.mark.parametrize("ending, after", [
+    ("pass", TERMINATE),
+    ("return volume", ""),
+    ("sys.exit(0)", ""),
+    ("return volume", "os.fork() and os.wait()"),
+    (HANDLER + TERMINATE, ""),
+    (HANDLER + "return volume", TERMINATE),
+], ids=["dropped", "global", "exit", "fork", "handler", "handler-global"])
+def test_an_exit_or_a_dropped_handle_commits_the_closed_files(volume, ending, after):
+    assert run(volume, ending, after) == ""
+    assert volume.open("f").read() == "checkpoint"
+    assert len(volume.log()) == 1
+
+
+def test_a_worker_of_multiprocessing_commits_them_too(volume):
+    assert run_program(f"""
+import multiprocessing, remora
+volume = remora.Volume.from_name({volume.name!r})
+def work():
     with volume.open("f", "w") as file:
         file.write("checkpoint")
-    return volume
-{program}
-""")
-    assert "are kept" in logged and "are discarded" not in logged
-    node.cli("commit", volume.name, "--label", await_kept(node, volume))
+multiprocessing.get_context("fork").Process(target=work).start()
+""") == ""
     assert volume.open("f").read() == "checkpoint"
+
+
+def test_an_exit_handler_can_still_write_or_discard(volume):
+    run(volume, "return volume", "import atexit; atexit.register(result.discard)")
+    assert volume.listdir() == []
+
+    run(volume, "return volume", "import atexit; atexit.register(lambda: result.open('g', 'w').write('late'))")
+    assert (volume.open("f").read(), volume.open("g").read()) == ("checkpoint", "late")
+
+
+def test_an_exit_completes_a_log_and_replaces_no_file_by_an_unfinished_one(volume):
+    with volume.open("model", "w") as file:
+        file.write("good")
+    volume.commit()
+
+    logged = run(volume, "return volume", "log, model = result.open('log', 'a'), result.open('model', 'w'); log.write('line'); model.write('half')")
+    assert "/model is not published" in logged
+    assert [volume.open(name).read() for name in ("f", "log", "model")] == ["checkpoint", "line", "good"]
+
+
+def test_the_collector_drops_a_handle_during_a_request(volume, monkeypatch):
+    receive = remora.connection.Connection._receive
+    gc.disable()
+    try:
+        cycle = [remora.Volume.from_name(volume.name)]
+        cycle[0].open("f", "w").write("checkpoint")
+        cycle.append(cycle)
+        del cycle
+        with monkeypatch.context() as patch:
+            patch.setattr(remora.connection.Connection, "_receive", lambda self: (gc.collect(), receive(self))[1])
+            volume.info()
+    finally:
+        gc.enable()
+    nodes.wait_for("the file is not published", volume.listdir)
 
 
 def test_a_resumed_view_outlives_its_commit(node, volume):

@@ -42,13 +42,13 @@ def test_an_ignored_draft_is_reported(volume, caplog, act):
     volume.commit()
 
 
-@pytest.mark.parametrize("method", ["copy", "cp_file", "rm", "rm_file"])
+@pytest.mark.parametrize("method", ["copy", "cp_file"])
 def test_an_ignored_file_of_the_transaction_is_reported(fs, volume, caplog, method):
     path = f"{volume.name}/last"
     fs.pipe(path, b"old")
     with fs.transaction:
         fs.pipe(path, b"new")
-        getattr(fs, method)(path, *([] if method.startswith("rm") else [f"{volume.name}/best"]))
+        getattr(fs, method)(path, f"{volume.name}/best")
     assert f"ignores what the open transaction has written to {path}" in caplog.text
 
 

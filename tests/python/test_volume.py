@@ -3,8 +3,6 @@ import datetime
 import io
 import mmap
 import os
-import subprocess
-import sys
 import tempfile
 
 import pytest
@@ -282,25 +280,3 @@ def test_an_upload_from_after_2262_gets_the_last_time_that_fits(volume, tmp_path
     with volume.batch_upload() as batch:
         batch.put_file(tmp_path / "f", "f")
     assert volume.listdir()[0].mtime_ns == min((tmp_path / "f").stat().st_mtime_ns, 2**63 - 1)
-
-
-@pytest.mark.parametrize("ending, warnings", [
-    ("volume.commit()", 0),
-    ("", 1),
-    ("del volume", 1),
-    ("os.fork() and os.wait()", 1),
-    ("atexit.register(volume.commit)", 0),
-    ("volume.commit()\nwith remora.Volume.from_name(volume.name).open('g', 'w') as file: file.write('data')", 1),
-    ("volume.commit()\nwith remora.Volume.ephemeral() as other, other.open('g', 'w') as file: file.write('data')", 0),
-])
-def test_a_program_that_ends_without_a_commit_is_warned(volume, ending, warnings):
-    program = f"""
-import atexit, os, remora
-volume = remora.Volume.from_name({volume.name!r})
-with volume.open("f", "wb") as file:
-    file.write(b"data")
-{ending}
-"""
-    environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.dirname(remora.__file__))}
-    errors = subprocess.run([sys.executable, "-c", program], env=environment, stderr=subprocess.PIPE, text=True, check=True).stderr
-    assert errors.count("since the last commit() are discarded") == warnings

@@ -31,6 +31,16 @@ def warn_of_commit(volume: str, answer: dict[str, Any], in_group: bool = False) 
         )
 
 
+def warn_of_lost(volume: str, answer: dict[str, Any]) -> None:
+    """For a commit whose result no program gets."""
+    for path in answer["lost"]:
+        _log.warning(
+            "remora://%s/%s was changed by another writer at the same time, and only the newer version is "
+            "visible; `remora log %s --lost` lists the other version",
+            *(volume, path, volume),
+        )
+
+
 def combine(answers: Sequence[dict[str, Any]]) -> entries.Commit:
     """Adds up the results of several views' commits."""
     return entries.Commit(

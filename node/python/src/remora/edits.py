@@ -11,6 +11,7 @@ import posixpath
 from collections.abc import Container, Iterable
 from typing import Any, NamedTuple
 
+from .commits import warn_of_lost
 from .errors import Conflict, Invalid
 from .merges import Source, Targets
 from .staging import spool
@@ -56,15 +57,17 @@ class Edits:
             raise IsADirectoryError(errno.EISDIR, "the URL names no volume; use remora://VOLUME/PATH")
         return self._views.setdefault(volume, View(self.socket, volume=volume))
 
+    def for_one_call(self) -> Edits:
+        """Returns edits of the same views. Only the sources and targets of one call may collide."""
+        call = Edits(self.socket)
+        call._views = self._views
+        return call
+
     def commit(self, only: str | None = None) -> None:
         """`only` selects one volume."""
         for volume, view in self._views.items():
-            for path in self._commit_view(volume)["lost"] if view.has_drafts and only in (None, volume) else ():
-                _log.warning(
-                    "remora://%s/%s was changed by another writer at the same time, and only the newer version is "
-                    "visible; `remora log %s --lost` lists the other version",
-                    *(volume, path, volume),
-                )
+            if view.has_drafts and only in (None, volume):
+                warn_of_lost(volume, self._commit_view(volume))
 
     def _commit_view(self, volume: str) -> dict[str, Any]:
         view, paths = self._views[volume], sorted(place.path for place in self.exclusive if place.volume == volume)

@@ -6,8 +6,11 @@ fsspec+remora://VOLUME/PATH.
 remora://s3://BUCKET/KEY and remora://hf://OWNER/NAME/PATH read through the volume that has this origin.
 
 fsspec has no commit call. Each written file is therefore committed when it is closed, and mkdir, rm, mv and cp commit
-before they return. The files that a `with fs.transaction:` block writes are committed at its end, with one commit per
-volume, and not at all if the block raises.
+before they return. The files that a `with fs.transaction:` block writes or removes are committed at its end, with one
+commit per volume, and not at all if the block raises.
+
+A removal *joins* its volume to the transaction. A program that replaces a directory goes on to test, list and create it,
+so all later calls in that volume use the transaction's view.
 """
 
 from __future__ import annotations
@@ -19,7 +22,7 @@ import logging
 import os
 import posixpath
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from datetime import datetime, timezone
 from fnmatch import fnmatchcase
 from glob import has_magic
@@ -73,7 +76,9 @@ class _PicklableReader(Reader):
         if version not in (None, current):  # The workers of one job must not read different versions.
             raise Error(errno.ESTALE, f"{path} was changed after it was opened; open it again")
         # A program that reads a few columns of a large table does not need the rest of it on this node.
-        super().__init__(open_local(view, found) if entry["complete"] else Held(view, found))
+        # But the view of a transaction is not held, and may end before the file is closed.
+        is_lazy = view.held and not entry["complete"]
+        super().__init__(Held(view, found) if is_lazy else open_local(view, found))
         self._origin = (fs, path, current)
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:
@@ -207,6 +212,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             volume, inside = origins.resolve(self._socket, f"{volume}{slashes}{inside}")
         return Place(volume, inside)
 
+    def _has_joined(self, places: Iterable[Place]) -> bool:
+        """Whether the open transaction has joined the volume of one of these paths."""
+        return bool(self._intrans) and any(place.volume in self.transaction.publication.joined for place in places)
+
     # Reading
 
     def _find(self, path: Any, follow: bool) -> tuple[View, str, dict[str, Any]]:
@@ -216,6 +225,13 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         place = self._place(path)
         if not place.volume:
             raise IsADirectoryError(errno.EISDIR, "the URL names no volume; use remora://VOLUME/PATH")
+
+        if self._has_joined([place]):
+            view = self.transaction.publication.view(place.volume)
+            found, entry = view.locate(place.path, follow)
+            if entry is None:
+                raise error_at(errno.ENOENT, place)
+            return view, found, entry
 
         is_current = not self._is_url(path) or origins.open_for_read(self._socket, place.volume, place.path)
         view = View(self._socket, volume=place.volume, read_only=True)
@@ -422,6 +438,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     # Directories, removal, copies and moves
 
+    def _edits(self, places: Collection[Place], removes: bool = False) -> contextlib.AbstractContextManager[Edits]:
+        """The edits of a call that names these paths. They are committed at its end, unless it joins the transaction."""
+        if (removes and self._intrans) or self._has_joined(places):
+            return self.transaction.publication.joining({place.volume for place in places})
+        return Edits(self._socket)
+
     def mkdir(self, path: str, create_parents: bool = True, **_options: Any) -> None:
         self._make(self._place(path), False, create_parents)
 
@@ -432,14 +454,14 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         if not place.path:
             call(self._socket, "volume.create", name=place.volume, if_missing=exist_ok)
             return
-        with Edits(self._socket) as edits:
+        with self._edits([place]) as edits:
             edits.make_directory(place, exist_ok, parents)
 
     def _remove_one(self, path: str, directory: bool) -> None:
         volume, inside = self._place(path)
         if not inside:
             raise PermissionError(errno.EPERM, "use `remora volume delete` to remove a volume", volume)
-        with self._editing([Place(volume, inside)], "rm") as edits:
+        with self._edits([Place(volume, inside)], removes=True) as edits:
             edits.remove([Place(volume, inside)], directory=directory)
 
     def rmdir(self, path: str) -> None:
@@ -450,7 +472,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         named = {self._place(one) for one in _as_list(path)}
-        with self._editing(named, "rm") as edits:
+        with self._edits(named, removes=True) as edits:
             paths = self.expand_path(_as_text(path), recursive=recursive and maxdepth is not None, maxdepth=maxdepth)
             places = [place for place in map(self._place, paths) if place.path or place in named]  # "v/**" matches v, too.
             if maxdepth is not None:  # The expansion has followed links to directories.
@@ -468,10 +490,11 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         return pairing.pairs
 
     @contextlib.contextmanager
-    def _editing(self, named: Iterable[Place], action: str, follow: bool = False) -> Iterator[Edits]:
-        """Edits of the latest commit. Warns if their sources would have included a file of the open transaction."""
-        files = self.transaction.publication.places() if self._intrans else []
-        with Edits(self._socket) as edits:
+    def _transferring(self, named: Collection[Place], targets: Any, action: str, follow: bool = False) -> Iterator[Edits]:
+        """The edits of a copy or a move. Warns if its sources would have included a file of the open transaction."""
+        places = [*named, *map(self._place, _as_list(targets))]
+        files = self.transaction.publication.places() if self._intrans and not self._has_joined(places) else []
+        with self._edits(places) as edits:
             patterns = [_resolve(edits, place, follow) for place in named] if files else []
             try:
                 yield edits
@@ -484,7 +507,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                         break
 
     def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
-        with self._editing([self._place(path1)], "cp_file", follow=True) as edits:
+        with self._transferring([self._place(path1)], path2, "cp_file", follow=True) as edits:
             edits.copy(self._place(path1), self._place(path2), follow=True)
 
     def copy(
@@ -500,7 +523,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         path1, path2 = _as_text(path1), _as_text(path2)
         named = {self._place(path) for path in _as_list(path1)}
         links: set[Place] = set()
-        with self._editing(named, "copy", follow=True) as edits:
+        with self._transferring(named, path2, "copy", follow=True) as edits:
             for source, target in self._pair(path1, path2, recursive, maxdepth):
                 follow = source in named or not recursive
                 try:
@@ -527,11 +550,14 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             pairs = self._pair(path1, path2, recursive, maxdepth)
         else:
             pairs, recursive = self._pair_move(path1, path2, maxdepth, listed=False), True
-        for source, _ in pairs if self._intrans else ():
+        for source, target in pairs if self._intrans else ():
+            if source.volume != target.volume and self._has_joined([source, target]):
+                # Such a move commits its copies before it removes the originals, and would commit the transaction too.
+                raise Invalid(f"cannot move {source} to another volume after a removal in a transaction; move it afterwards")
             if self.transaction.publication.files_at(source):
                 raise Invalid(f"the transaction has written {source}; move it alone, and within its volume")
         listed = {self._place(path) for path in _as_list(path1)}
-        with self._editing(listed, "mv") as edits:
+        with self._transferring(listed, path2, "mv") as edits:
             edits.move(pairs, listed, whole=isinstance(path1, str) and recursive and maxdepth is None)
 
     def _move_in_transaction(self, path1: Any, path2: Any, maxdepth: int | None) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import errno
 import inspect
@@ -11,14 +10,15 @@ import logging
 import os
 import posixpath
 import sys
-import threading
 import weakref
+from collections.abc import Iterable, Iterator
 from types import FrameType
 from typing import Any
 
 from fsspec.core import OpenFile  # type: ignore
 from fsspec.transaction import Transaction  # type: ignore
 
+from . import ending
 from .edits import Edits, Place
 from .errors import Conflict, Error
 from .view import View
@@ -43,7 +43,7 @@ class Publication:
         _unfinished.add(self)
 
     def open(self, place: Place, mode: Mode) -> BinaryWriter:
-        _end_with_worker()
+        ending.register(_end_all)
         view = self.edits.view(place.volume)
         _refresh(view)
         file = open_writer(PublishedFile(self, view, place.path, mode))
@@ -121,7 +121,7 @@ class Publication:
 
 
 class SharedPublication(Publication):
-    """The files of a transaction. One file can leave it, by its own `commit` or `discard`.
+    """The files and removals of a transaction. One file can leave it, by its own `commit` or `discard`.
 
     A view cannot drop one of its drafts. If a draft must not be committed, the other files of its volume are copied to
     a new view."""
@@ -130,7 +130,8 @@ class SharedPublication(Publication):
         super().__init__(socket, autocommit=False)
         self.written: list[PublishedFile] = []  # The files that have drafts, in the order in which they were closed.
         self._withdrawn: list[PublishedFile] = []  # The files that have left, and whose drafts are still in a view.
-        self._moved: set[str] = set()  # The volumes in which `move` has renamed something.
+        self._moved: set[str] = set()  # The volumes whose views have other changes than written files.
+        self.joined: set[str] = set()  # The volumes in which all calls act on the transaction's view.
 
     def file_closed(self, file: PublishedFile) -> None:
         if self.pid != os.getpid():
@@ -188,6 +189,26 @@ class SharedPublication(Publication):
         super().discard()
         self.written, self._withdrawn = [], []
 
+    def view(self, volume: str) -> View:
+        """Returns the latest commit with the transaction's changes on top."""
+        view = self.edits.view(volume)
+        _refresh(view)
+        return view
+
+    @contextlib.contextmanager
+    def joining(self, volumes: Iterable[str]) -> Iterator[Edits]:
+        """Makes one call part of the transaction. The later calls in these volumes must see its result, so they join too."""
+        for volume in volumes:
+            self.view(volume)
+            self.joined.add(volume)
+            self._moved.add(volume)
+
+        edits = self.edits.for_one_call()
+        try:
+            yield edits
+        finally:
+            self.vacated |= edits.sources
+
     def places(self) -> list[Place]:
         """Returns the paths of the transaction's files."""
         return [file.place for file in (*self.written, *self._open_destinations())]
@@ -226,63 +247,12 @@ def _refresh(view: View) -> None:
 
 
 _unfinished: weakref.WeakSet[Publication] = weakref.WeakSet()
-_worker_pid = 0  # The process of `multiprocessing` in which _end_worker is registered.
 
 
 def _end_all(has_crashed: bool) -> None:
     with contextlib.ExitStack() as each:  # One failure does not stop the others.
         for publication in list(_unfinished):
             each.callback(publication.end_at_exit, has_crashed)
-
-
-class _Exit:
-    """Ends the open files after all exit handlers, because a handler of the program may still write and close them.
-    `atexit` releases its handlers when the last one has run. The finalizers of the files themselves run too late: by
-    then the connection to the node may be gone."""
-
-    is_exiting = False
-
-    def __call__(self) -> None:
-        self.is_exiting = True
-
-    def __del__(self) -> None:
-        if self.is_exiting:
-            _end_all(has_crashed=hasattr(sys, "last_value") and not hasattr(sys, "ps1"))
-
-
-atexit.register(_Exit())
-
-
-def _end_with_worker() -> None:
-    """A forked child of `multiprocessing` runs no exit handlers, but it runs the finalizers of that package."""
-    global _worker_pid
-    multiprocessing = sys.modules.get("multiprocessing")
-    if _worker_pid != os.getpid() and multiprocessing is not None and multiprocessing.parent_process() is not None:
-        _worker_pid = os.getpid()
-        sys.modules["multiprocessing.util"].Finalize(None, _end_worker, exitpriority=-sys.maxsize)
-
-
-def _end_worker() -> None:
-    """The finalizers run before the process waits for its threads, which may still be writing."""
-    problem = sys.exc_info()[1]
-    has_crashed = problem is not None and not isinstance(problem, SystemExit)
-    if caller := next((frame for frame in callers() if frame.f_code.co_name in ("_bootstrap", "_launch")), None):
-        # Newer versions of Python run the finalizers when the exception has become an exit code.
-        has_crashed |= caller.f_code.co_name == "_launch" and caller.f_locals.get("code") != 0
-
-    def others() -> list[threading.Thread]:
-        threads = [thread for thread in threading.enumerate() if thread.is_alive() and not thread.daemon]
-        return [thread for thread in threads if thread is not threading.current_thread()]
-
-    def end() -> None:
-        while threads := others():
-            threads[0].join()
-        _end_all(has_crashed)
-
-    if others():
-        threading.Thread(target=end, daemon=False).start()
-    else:
-        end()
 
 
 def _exception_passed_to(frame: FrameType) -> type[BaseException] | None:
@@ -374,7 +344,7 @@ class RemoraTransaction(Transaction):  # type: ignore[misc]  # fsspec has no typ
         return self
 
     def __exit__(self, kind: Any, *_problem: Any) -> None:
-        if kind is not None and self.publication.written:
+        if kind is not None and (self.publication.written or self.publication.joined):
             warn_if_silent(kind, "a transaction")
         self.complete(commit=kind is None)
 

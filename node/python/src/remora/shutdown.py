@@ -47,13 +47,13 @@ def _on_sigterm(_number: int, _frame: object) -> None:
         os._exit(128 + signal.SIGTERM)  # The first process of a container ignores the signal.
 
 
-def program_handles_sigterm() -> bool:
+def _program_handles_sigterm() -> bool:
     return signal.getsignal(signal.SIGTERM) not in (signal.SIG_DFL, _on_sigterm)
 
 
 def update_handler() -> None:
     """Handles SIGTERM while there are mounts, unless the program does."""
-    if not program_handles_sigterm():
+    if not _program_handles_sigterm():
         with contextlib.suppress(ValueError):  # Only the main thread can set a handler.
             signal.signal(signal.SIGTERM, _on_sigterm if _commits else signal.SIG_DFL)
 

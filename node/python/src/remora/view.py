@@ -3,13 +3,12 @@
 A view ends with its connection. After a restart of the node, or in a forked child, the next call opens a new view. A
 restart takes the uncommitted changes from the handle, and the next call reports that once.
 
-The node keeps the drafts of a watched view if its connection ends (view.keep), since a killed program cannot warn. A
-program withdraws that request only if nothing suggests a failure (_may_have_failed).
+The drafts of a watched view are committed when the view is dropped or its program exits (drafts.py). The node keeps them
+if the connection ends before that (view.keep), as when the program is killed.
 """
 
 from __future__ import annotations
 
-import atexit
 import contextlib
 import errno
 import logging
@@ -22,11 +21,11 @@ import weakref
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeVar
 
-from .commits import warn_of_commit
+from .commits import warn_of_commit, warn_of_lost
 from .changes import Collector
 from .connection import Connection
 from .errors import Gone, Indeterminate, Reopening, Unavailable
-from .shutdown import program_handles_sigterm
+from .wrappers import close_for_finalizer
 
 LIST_MAX = 1000  # The maximum number of entries in one reply.
 REOPENING_S = 30.0  # A read is repeated for this long while the node keeps reopening its store.
@@ -37,10 +36,7 @@ _T = TypeVar("_T")
 _log = logging.getLogger("remora")
 _connections: dict[str, Connection] = {}
 _lock = threading.Lock()
-_watched: weakref.WeakSet[View] = weakref.WeakSet()
 _mentioned: set[tuple[str, str]] = set()  # The sockets and volumes whose kept changes have been logged.
-_dropping: set[Connection] = set()  # They have yet to close a view whose drafts the node would keep.
-_has_handled_sigterm = False
 
 
 def _forget() -> None:
@@ -50,34 +46,9 @@ def _forget() -> None:
     for connection in _connections.values():
         connection.close()
     _connections.clear()
-    _dropping.clear()
 
 
 os.register_at_fork(after_in_child=_forget)
-
-
-@atexit.register  # Handlers that a program registers after its import run earlier, and can still commit.
-def _warn_at_exit() -> None:
-    for view in list(_watched):
-        view.end_with_program()
-    for connection in list(_dropping):
-        with contextlib.suppress(OSError):  # Any request sends the queued ones first.
-            connection.end(connection.begin("node.info", {}))
-
-
-def _note_sigterm_handler() -> None:
-    """Runs at each use of a view, because many programs remove their handler while they shut down."""
-    global _has_handled_sigterm
-    if not _has_handled_sigterm and program_handles_sigterm():
-        _has_handled_sigterm = True
-
-
-def _may_have_failed() -> bool:
-    """Python does not tell why a program ends. A handler can turn SIGTERM into an ordinary return, and multiprocessing does
-    the same to a child's exception, so such programs always count as failed."""
-    _note_sigterm_handler()
-    is_child = getattr(sys.modules.get("multiprocessing"), "parent_process", lambda: None)() is not None
-    return _has_handled_sigterm or is_child or hasattr(sys, "last_value")
 
 
 def connection_to(socket_path: str) -> Connection:
@@ -146,24 +117,27 @@ class View:
         self._writes = 0  # that were answered
         self._writes_committed = 0
         self._drafts: dict[str, int] = {}  # For each written path of a watched view, the number of its last write.
-        self._warns = False
+        self._is_watched = False
         self._label: str | None = None  # under which the node would keep the drafts; None: it has not been asked
 
     def __del__(self) -> None:
-        if self._has_unreported_drafts():
-            if self._label and _may_have_failed():
-                self._warn_of_kept()
-            else:
-                self._warn_of_discarded()
-                if self._label and self._connection is not None:
-                    _dropping.add(self._connection)
+        if self._has_unreported_drafts() and not sys.is_finalizing():
+            close_for_finalizer(self._commit_and_release)
+        else:
+            self.end_drafts(commits=False)  # An exiting interpreter can no longer wait for a request.
+            self._release()
+
+    def _commit_and_release(self) -> None:
+        self.end_drafts(commits=True)
+        self._release()
+
+    def _release(self) -> None:
         if self._connection is not None and not self._is_kept:
             self._connection.forget_view(self._id)
 
-    def watch_drafts(self, warns: bool = True) -> None:
-        """Sets whether a warning is logged if this object or the program ends with uncommitted changes."""
-        self._warns = warns
-        _watched.add(self)
+    def watch_drafts(self, is_watched: bool = True) -> None:
+        """Sets whether uncommitted changes are committed or kept if this object or the program ends."""
+        self._is_watched = is_watched
 
     def _is_open(self) -> bool:
         return self._connection is not None and not self._connection.is_lost()
@@ -197,7 +171,6 @@ class View:
         return outlast_reopening(self._attach)
 
     def _attach(self) -> tuple[Connection, bytes]:
-        _note_sigterm_handler()
         self._leave_to_parent()
         with self._lock:
             if self._connection is not None and self._is_open():
@@ -226,7 +199,7 @@ class View:
             opened, _ = connection.end(connection.begin("view.open", {**self.options, "read_only": True}))
         self._refusal = refusal
         self._requires_encryption = opened.get("require_encryption", False)
-        if self._warns and opened.get("kept") and (self.socket_path, self.options["volume"]) not in _mentioned:
+        if self._is_watched and opened.get("kept") and (self.socket_path, self.options["volume"]) not in _mentioned:
             _mentioned.add((self.socket_path, self.options["volume"]))
             _log.warning("%s: this node keeps unpublished files of earlier programs, which this program does not see; "
                          "`remora discard` lists them", self.options["volume"])
@@ -234,7 +207,7 @@ class View:
 
     def _ask_to_keep(self, connection: Connection, view: bytes) -> None:
         # An ephemeral volume ends with its program, in whichever process the handle is.
-        if self._label is None and self._warns and not self.options["volume"].startswith("ephemeral-"):
+        if self._label is None and self._is_watched and not self.options["volume"].startswith("ephemeral-"):
             self._label = connection.end(connection.begin("view.keep", {"view": view}))[0]["label"]
             if not self._label:
                 _log.warning("%s: the node will not keep this program's uncommitted files if it fails, because it keeps too "
@@ -320,7 +293,7 @@ class View:
             if not self.has_drafts:
                 self._drafts.clear()
             self._writes += 1
-            if self._warns:
+            if self._is_watched:
                 self._drafts.update((_as_prefix(path), self._writes) for path in paths)
 
     @property
@@ -328,32 +301,39 @@ class View:
         return self._writes > self._writes_committed
 
     def _has_unreported_drafts(self) -> bool:
-        return self._warns and self.has_drafts and self._pid == os.getpid()
+        return self._is_watched and self.has_drafts and self._pid == os.getpid()
 
     def _advice(self) -> str:
         which = f"{self.options['volume']} --label {self._label}"
         return f"`remora commit {which}` publishes them, and `remora discard {which}` drops them"
 
-    def _warn_of_kept(self) -> None:
-        self._warns, self._is_kept = False, True
-        _log.warning("%s: files that were written since the last commit() are kept on this node: %s", self.options["volume"], self._advice())
-
-    def _warn_of_discarded(self) -> None:
-        self._warns = False
-        _log.warning("%s: files that were written since the last commit() are discarded", self.options["volume"])
-
-    def end_with_program(self) -> None:
-        """Decides what becomes of the drafts. The view stays open, because a later exit handler may still commit."""
+    def end_drafts(self, commits: bool) -> None:
+        """The program can no longer commit. If this call does not either, it says what becomes of the drafts."""
         if not self._has_unreported_drafts():
             return
-        if self._label and self._connection is not None and not _may_have_failed():
-            with contextlib.suppress(OSError):
-                self._connection.end(self._connection.begin("view.keep", {"view": self._id, "keep": False}))
-                self._label = ""
+        volume = self.options["volume"]
+        self._is_watched, self._is_kept = False, bool(self._label)
+
+        try:
+            if commits and self._commit_last():
+                self._is_kept = False
+                return
+        except OSError as problem:
+            _log.error("%s: the final commit has failed: %s", volume, problem)
+
         if self._label:
-            self._warn_of_kept()
+            _log.warning("%s: files that were written since the last commit() are kept on this node: %s", volume, self._advice())
         else:
-            self._warn_of_discarded()
+            _log.warning("%s: files that were written since the last commit() are discarded", volume)
+
+    def _commit_last(self) -> bool:
+        # A restart of the node has taken the drafts, and those of a failed group or conditional commit need an explicit one.
+        if not self._is_open() or self.call("view.group_state")[0]["fragment"]:
+            return False
+
+        # Nobody has asked for this commit, so it overrides no newer work, and nobody reads its result.
+        warn_of_lost(self.options["volume"], self.commit(automatic=True))
+        return True
 
     def warn_of_drafts_at(self, paths: Iterable[str], action: str) -> None:
         """Logs that `action`, which uses another view, ignores a draft at or below one of the paths."""

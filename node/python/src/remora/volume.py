@@ -16,7 +16,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import buckets, changes, commits, detached, entries, groups, imports, merges, mounts, origins, recovery, settings, streams, trees, writers
+from . import buckets, changes, commits, detached, drafts, entries, groups, imports, merges, mounts, origins, recovery, settings, streams, trees, writers
 from .blocks import Mount, warn_of_unused
 from .connection import default_socket
 from .errors import Conflict, Error, Invalid
@@ -72,7 +72,7 @@ class Volume(MissingInVolume):
     """A handle to a volume, which is accessed through the node on this machine.
 
     Every read sees the latest commit, except inside `hold()`. Other programs see the files that `open` writes after
-    `commit()`. `batch_upload`, `remove_file` and `copy_files` commit by themselves.
+    `commit()`, or when the handle or its program has ended. `batch_upload`, `remove_file` and `copy_files` commit by themselves.
 
         volume = remora.Volume.from_name("weights", create_if_missing=True)
         with volume.batch_upload() as batch:
@@ -221,6 +221,15 @@ class Volume(MissingInVolume):
             raise
         return commits.combine(answers)
 
+    @method
+    def discard(self) -> None:
+        """Drops the files that were written with `open` since the last commit. Mounts keep their changes.
+
+            volume.discard()
+        """
+        writers.wait_for_dropped_files()
+        self._view.discard()
+
     def _mounted(self, writable: bool = False) -> list[bytes]:
         return mounts.views_seen(self._socket, self.name, writable)
 
@@ -365,8 +374,8 @@ class Volume(MissingInVolume):
         safetensors, torch.load(mmap=True) and numpy.load(mmap_mode="r"). A file that is larger than the node's cache
         is read in chunks instead, and has no local path.
 
-        A written file becomes an uncommitted file of this handle when it is closed. Other programs see it after `commit()`;
-        without a commit it is discarded when the program ends normally. In modes `w` and `x`, a `with` block that raises
+        A written file becomes an uncommitted file of this handle when it is closed. Other programs see it after `commit()`,
+        which is also made when the handle is dropped or the program exits. In modes `w` and `x`, a `with` block that raises
         creates no file. Modes `a` and `r+` modify that file directly, so their writes remain. If the handle moves to a
         commit in which another writer has changed such a file, a file with uncommitted changes keeps its data, and
         `commit()` reports the conflict in `lost`. A file without them fails with ESTALE from then on, except in mode
@@ -386,7 +395,9 @@ class Volume(MissingInVolume):
         with writers.abandoning(writer):
             if parsed.letter == "a":  # The draft keeps this version of the file in the view through reloads.
                 self._view.call("fs.write", writes=True, path=writer.destination.path, offset=0, data=b"")
-            return cast("IO[Any]", writer if parsed.binary else writers.TextWriter(writer, **text))
+            file = writer if parsed.binary else writers.TextWriter(writer, **text)
+        drafts.watch(self._view, file)
+        return cast("IO[Any]", file)
 
     def _open_reader(self, path: str) -> streams.Reader:
         try:

@@ -13,14 +13,16 @@ import io
 import logging
 import sys
 import tarfile
+import threading
 import types
 import weakref
 import zipfile
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 _CLOSABLE = (io.IOBase, zipfile.ZipFile, tarfile.TarFile)  # Closing these completes what they have written.
 _UNBUFFERED = (logging.StreamHandler, types.GeneratorType, types.CoroutineType)  # These hold no data for the file.
+CLOSER = "remora-close"  # The name of a thread that closes a file or a view for the garbage collector.
 
 
 class UnknownWrapper(Exception):
@@ -91,4 +93,13 @@ def wrappers_of(file: weakref.ref[Any]) -> list[weakref.ref[Any]]:
 def interrupts_request() -> bool:
     """Whether the garbage collector has interrupted a request of this thread, so that another one would deadlock."""
     modules_with_locks = (f"{__package__}.connection", f"{__package__}.view")
-    return any(frame.f_globals.get("__name__") in modules_with_locks for frame in callers())
+    frames = (frame for frame in callers() if frame.f_code.co_name != "__del__")  # A view's finalizer asks, too.
+    return any(frame.f_globals.get("__name__") in modules_with_locks for frame in frames)
+
+
+def close_for_finalizer(close: Callable[[], None]) -> None:
+    """Calls a function that sends requests, in another thread if this one is in the middle of a request."""
+    if interrupts_request():
+        threading.Thread(target=close, name=CLOSER, daemon=False).start()
+    else:
+        close()

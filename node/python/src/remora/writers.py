@@ -29,11 +29,9 @@ from typing import Any, NamedTuple
 from .staging import Staged
 from .streams import CHUNK, Modified, reader_of, size_of
 from .view import View
-from .wrappers import interrupts_request, wrappers_of
+from .wrappers import CLOSER, close_for_finalizer, wrappers_of
 
 _log = logging.getLogger("remora")
-
-_CLOSER = "remora-close"  # The name of a thread that closes a file for the garbage collector.
 
 # The destinations of open files. Without this reference, the garbage collector would close the view of a dropped file
 # before it closes the file.
@@ -121,7 +119,7 @@ def warn_if_silent(kind: type[BaseException], what: object) -> None:
 def wait_for_dropped_files() -> None:
     """Waits until the files that the garbage collector is closing are in their views."""
     for thread in threading.enumerate():
-        if thread.name == _CLOSER and thread.is_alive():
+        if thread.name == CLOSER and thread.is_alive():
             thread.join()
 
 
@@ -161,7 +159,7 @@ class _Collection:
         while self.dropped:
             file = self.dropped.pop()
             try:
-                file.close_dropped()
+                close_for_finalizer(file.close)
             except Exception:
                 _log.exception("%s is not published", file.binary.destination)
 
@@ -214,13 +212,7 @@ class _Layer:
         elif _collection.thread == threading.get_ident():
             _collection.dropped.append(self)
         else:
-            self.close_dropped()
-
-    def close_dropped(self) -> None:
-        if interrupts_request():
-            threading.Thread(target=self.close, name=_CLOSER, daemon=False).start()
-        else:
-            self.close()
+            close_for_finalizer(self.close)
 
 
 class BinaryWriter(_Layer, io.BufferedRandom):  # type: ignore[misc]  # `closed` is a property there

@@ -18,7 +18,7 @@ class Objects:
     def __init__(self, server):
         self.server = server
 
-    def put_object(self, Bucket, Key, Body):
+    def put_object(self, Bucket, Key, Body=b""):
         self.server.put({Key: Body})
 
     def delete_object(self, Bucket, Key):

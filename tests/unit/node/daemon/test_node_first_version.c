@@ -1,6 +1,6 @@
 /* Bytes of the first version: what it said to others, kept on disks and put into key files means the same to
- * every later one, and a later one says it in the same bytes. (Whole stores, and the fields of each message:
- * tests/integration/test_versions.py.) */
+ * every later one, and a later one says it in the same bytes. (tests/integration/test_old_formats.py has whole stores,
+ * and test_versions.py the fields of each message.) */
 /* Labels: threaded */
 #include "backends/credential/credential.h"
 #include "backends/store/identity.h"

@@ -1,7 +1,10 @@
 """Quotas, as users and operators meet them. tests/sim/test_world_quota.c has the voters' rules."""
 import contextlib
 import errno
+import json
 import os
+import subprocess
+import tempfile
 import unittest
 
 import metrics
@@ -51,6 +54,37 @@ class Commands(unittest.TestCase):
             api.call("fs.remove", view=view, path="old")
             api.commit(view)
             self.assertEqual(names(node), ["new"])
+
+    def test_no_history_is_freed_for_a_refused_put(self):
+        with remora.Alone("--capacity", "20M") as node, tempfile.TemporaryDirectory() as local:
+            node.cli("volume", "create", "v", "--quota", "12M")
+            node.cli("volume", "create", "other")
+            node.cli("put", "v", "-", "/kept", input=os.urandom(6 * MIB))
+            for _ in range(5):
+                node.cli("put", "--force", "other", "-", "/last", input=os.urandom(2 * MIB))
+            oldest = json.loads(node.cli("log", "other", "--json").stdout)["commits"][4]["commit"]
+
+            # The first size exceeds the quota alone, and the second only together with the volume's other file.
+            for size in 13 * MIB, 10 * MIB:
+                write(f"{local}/large", os.urandom(size))
+                self.assertIn(b"quota", node.cli("put", "v", f"{local}/large", "/large", check=FULL).stderr)
+                node.cli("cat", f"other@{oldest}", "/last")
+
+    def test_a_file_on_standard_input_is_refused_before_it_is_read(self):
+        with remora.Alone("--capacity", "20M") as node, tempfile.TemporaryFile() as source:
+            node.cli("volume", "create", "v", "--quota", "1G")
+
+            def put(size):
+                source.truncate(size)
+                return subprocess.run([remora.REMORA, "--socket", node.socket, "put", "v", "-", "/file"], stdin=source, capture_output=True)
+
+            for size, reason in (2 << 40, b"1 TiB"), (2 << 30, b"quota"):
+                self.assertIn(reason, put(size).stderr)
+                self.assertEqual(os.lseek(source.fileno(), 0, os.SEEK_CUR), 0)
+
+            self.assertEqual(put(3 * MIB).returncode, 0)
+            self.assertEqual(os.lseek(source.fileno(), 0, os.SEEK_CUR), 3 * MIB)
+            self.assertEqual(node.cli("cat", "v", "/file").stdout, bytes(3 * MIB))
 
     @needs_previous
     def test_a_quota_survives_a_rollback_and_an_upgrade(self):
@@ -119,7 +153,7 @@ class Mounts(remora.AloneTest):
             file.write(bytes(MIB))
             self.assert_refused(file.write, b"x")
 
-    def test_refused_files_are_kept_and_do_not_block_removals(self):
+    def test_removals_wait_with_refused_files(self):
         for name in "old", "older":
             self.node.cli("put", "v", "-", f"/{name}", input=bytes(ENTRY))
         data = os.urandom(MIB + 3 * ENTRY)
@@ -129,12 +163,13 @@ class Mounts(remora.AloneTest):
             self.assertIn(b"the changes are kept", self.node.cli("commit", top, check=FULL).stderr)
 
             os.remove(f"{top}/older")
-            self.assertIn(b"only the removals were committed", self.node.cli("commit", top, check=FULL).stderr)
-            self.assertEqual(names(self.node), ["old", "rival"])
+            self.assertIn(b"remora rm", self.node.cli("commit", top, check=FULL).stderr)
+            self.assertEqual(names(self.node), ["old", "older", "rival"])
             self.assertEqual(read(f"{top}/late"), data)
 
             self.node.cli("rm", "v", "/rival")
             self.node.cli("commit", top)
+            self.assertEqual(names(self.node), ["late", "old"])
             self.assertEqual(self.node.cli("cat", "v", "/late").stdout, data)
 
     def test_a_shared_mount_frees_space_beside_a_refused_file(self):
@@ -147,7 +182,7 @@ class Mounts(remora.AloneTest):
                 os.remove(f"{top}/{name}")
         self.assertEqual(info(self.node)["quota_used"], MIB + 3 * ENTRY)
 
-    def test_the_next_mount_frees_space_beside_refused_leftovers(self):
+    def test_space_can_be_freed_beside_refused_leftovers(self):
         for volume, options in ("plain", ()), ("shared", ("--shared",)):
             self.node.cli("volume", "create", volume, "--quota", "2M")
             self.node.cli("put", volume, "-", "/old", input=b"x")
@@ -159,8 +194,11 @@ class Mounts(remora.AloneTest):
                 self.assertIn(b"quota", self.node.cli("umount", top, check=None).stderr)
 
                 self.node.cli("mount", volume, top, *options)
-                os.remove(f"{top}/old")
-                wait_for("the removal is published", lambda: "old" not in names(self.node, volume))
+                if options:
+                    os.remove(f"{top}/old")
+                else:
+                    self.node.cli("rm", volume, "/old")
+                self.assertNotIn("old", names(self.node, volume))
 
                 self.node.cli("volume", "set", volume, "--quota", "2M")
                 self.node.cli("commit", top)

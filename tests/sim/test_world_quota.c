@@ -7,6 +7,8 @@
 #include "replica/view_leftover.h"
 #include "volume/quorum/quorum.h"
 
+#include <stdio.h>
+
 enum { VOTERS = 3, WRITER = 3, OTHER = 4, NODES = 5 }; /* The last two are caches. */
 enum { PASS, DROP };
 
@@ -207,6 +209,28 @@ static void a_tag_uses_nothing_of_the_quota(void **state)
     end();
 }
 
+static void files_that_were_set_aside_use_nothing(void **state)
+{
+    const struct replica_view_aside_name aside =
+        replica_view_aside_name(&three.views[WRITER], 0 /* wall_ms */);
+    char path[100];
+    (void)state;
+    begin();
+
+    snprintf(path, sizeof path, "run/%s/model", aside.text);
+    put(WRITER, path, QUOTA);
+    put(WRITER, "run/model", QUOTA - ENTRY);
+    assert_int_equal(commit(WRITER), 0);
+    assert_int_equal(usage(), QUOTA);
+
+    /* It counts again as soon as it leaves, and so does a directory with a similar name. */
+    rename_file(WRITER, path, "rescued");
+    assert_int_equal(commit(WRITER), REPLICA_E_QUOTA);
+    put(OTHER, "lost+found-mine/small", 1);
+    assert_int_equal(commit(OTHER), REPLICA_E_QUOTA);
+    end();
+}
+
 /* The voters 1 and 2 hold the commits of voter 0, but do not learn that these are committed. */
 static int keep_behind(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
@@ -291,7 +315,7 @@ static void a_refused_explicit_commit_publishes_nothing(void **state)
     end();
 }
 
-static void refused_files_do_not_block_removals(void **state)
+static void a_removal_never_overtakes_a_refused_save(void **state)
 {
     (void)state;
     for (int is_background = 0; is_background < 2; is_background++) {
@@ -299,28 +323,24 @@ static void refused_files_do_not_block_removals(void **state)
         begin();
         fill();
 
-        put(WRITER, "dir/refused", QUOTA);
-        rename_file(WRITER, "c", "moved");
+        put(WRITER, "refused", 2 * LARGE);
+        assert_int_equal(publish(WRITER), REPLICA_E_QUOTA);
+        remove_file(WRITER, "a");
         assert_int_equal(publish(WRITER), REPLICA_E_QUOTA);
 
-        for (const char *name = "ab"; *name != '\0'; name++) {
-            const char path[] = {*name, '\0'};
-            remove_file(WRITER, path);
-            assert_int_equal(publish(WRITER), REPLICA_E_QUOTA);
-            assert_false(is_published(path));
-        }
-
-        /* Both ends of the rename wait, and all that waits survives a restart. */
-        assert_int_equal(usage(), LARGE);
-        assert_true(is_published("c"));
         world_node_crash(three.world, WRITER, false);
         world_node_boot(three.world, WRITER);
         world_run_for(three.world, 5000);
-        assert_int_equal(set_quota(0, 2 * QUOTA), 0);
+        assert_int_equal(publish(WRITER), REPLICA_E_QUOTA);
+        assert_true(is_published("a"));
+
+        /* Another view frees space, as `remora rm` does. */
+        reload(OTHER);
+        remove_file(OTHER, "b");
+        assert_int_equal(commit(OTHER), 0);
         assert_int_equal(publish(WRITER), 0);
-        assert_true(is_published("dir/refused"));
-        assert_true(is_published("moved"));
-        assert_false(is_published("c"));
+        assert_true(is_published("refused"));
+        assert_false(is_published("a"));
         end();
     }
 }
@@ -350,7 +370,7 @@ static void a_crash_at_any_write_loses_no_refused_file(void **state)
     }
 }
 
-static void an_heir_frees_space_and_leftovers_keep_their_condition(void **state)
+static void refused_leftovers_keep_their_condition(void **state)
 {
     (void)state;
     begin();
@@ -364,13 +384,13 @@ static void an_heir_frees_space_and_leftovers_keep_their_condition(void **state)
 
     remove_file(WRITER, "b");
     assert_int_equal(commit_in_background(WRITER), REPLICA_E_QUOTA);
-    assert_false(is_published("b"));
-    assert_true(is_published("a"));
+    assert_true(is_published("b"));
 
-    test_publish(&three, OTHER, "model", "newer");
     assert_int_equal(set_quota(0, 2 * QUOTA), 0);
+    test_publish(&three, OTHER, "model", "newer");
     assert_int_equal(commit_in_background(WRITER), 0);
     test_see(&three, 0, "model", "newer");
+    assert_false(is_published("b"));
     assert_true(is_published("a"));
     end();
 }
@@ -470,12 +490,12 @@ static void limit_voters(void *context, size_t node, struct gossip_peer_options 
     options->contents_limit = node < VOTERS ? CAPACITY : 0;
 }
 
-/* Both volumes have the default retention, and the loop writes several times what the voters can hold. */
-static void a_loop_of_checkpoints_spares_another_volume(void **state)
+/* OTHER writes to a second volume. Both have the default retention. */
+static void begin_with_small_voters(void)
 {
     const struct gossip_settings frees = {.has_frees_history = true, .frees_history = true};
     struct replica_id other;
-    (void)state;
+
     begin_with(limit_voters);
     for (size_t i = 0; i < VOTERS; i++)
         world_disk_set_cache_size(three.world, i, CAPACITY);
@@ -484,6 +504,13 @@ static void a_loop_of_checkpoints_spares_another_volume(void **state)
     assert_int_equal(set_quota(0, QUOTA), 0);
     assert_int_equal(set(0, "models", frees), 0);
     assert_int_equal(set(0, "other", frees), 0);
+}
+
+/* The loop writes several times what the voters can hold. */
+static void a_loop_of_checkpoints_spares_another_volume(void **state)
+{
+    (void)state;
+    begin_with_small_voters();
 
     const struct replica_content_id oldest = put(OTHER, "report", LARGE);
     assert_int_equal(commit(OTHER), 0);
@@ -502,22 +529,59 @@ static void a_loop_of_checkpoints_spares_another_volume(void **state)
     test_three_end(&three);
 }
 
+static void offer(const struct replica_content_id *content)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_OFFER, .volume = three.volume, .offered = content, .offered_n = 1};
+
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &request)), 0);
+    world_run_for(three.world, 30000);
+}
+
+/* A put offers its data to the voters before they see its commit. */
+static void a_refused_commit_frees_no_history(void **state)
+{
+    (void)state;
+    begin_with_small_voters();
+
+    const struct replica_content_id oldest = put(OTHER, "report", LARGE);
+    for (size_t stored = LARGE; stored + 2 * LARGE <= CAPACITY; stored += LARGE) {
+        assert_int_equal(commit(OTHER), 0);
+        put(OTHER, "report", LARGE);
+    }
+    assert_int_equal(commit(OTHER), 0);
+    reload(OTHER);
+
+    const struct replica_content_id refused = put(WRITER, "large", QUOTA + 1);
+    offer(&refused);
+    assert_int_equal(commit(WRITER), REPLICA_E_QUOTA);
+    assert_int_equal(copies_on_voters(&oldest), VOTERS);
+
+    /* The same data gets the space once the quota admits it. */
+    assert_int_equal(set_quota(0, 2 * QUOTA), 0);
+    assert_int_equal(commit(WRITER), 0);
+    assert_true(copies_on_voters(&oldest) < VOTERS);
+    test_three_end(&three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_commit_fits_up_to_the_last_byte),
         cmocka_unit_test(commits_that_do_not_grow_pass_over_the_quota),
         cmocka_unit_test(a_tag_uses_nothing_of_the_quota),
+        cmocka_unit_test(files_that_were_set_aside_use_nothing),
         cmocka_unit_test(a_voter_that_is_behind_counts_earlier_commits),
         cmocka_unit_test(concurrent_commits_overshoot_only_by_their_own_growth),
         cmocka_unit_test(a_refused_explicit_commit_publishes_nothing),
-        cmocka_unit_test(refused_files_do_not_block_removals),
+        cmocka_unit_test(a_removal_never_overtakes_a_refused_save),
         cmocka_unit_test(a_crash_at_any_write_loses_no_refused_file),
-        cmocka_unit_test(an_heir_frees_space_and_leftovers_keep_their_condition),
+        cmocka_unit_test(refused_leftovers_keep_their_condition),
         cmocka_unit_test(a_stamped_commit_ends_although_the_quota_was_lowered),
         cmocka_unit_test(a_group_commit_counts_as_a_whole),
         cmocka_unit_test(new_voters_enforce_the_quota),
         cmocka_unit_test(a_loop_of_checkpoints_spares_another_volume),
+        cmocka_unit_test(a_refused_commit_frees_no_history),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

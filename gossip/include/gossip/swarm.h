@@ -80,6 +80,9 @@ struct gossip_swarm_directory {
     int (*make_space)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
     /* The same for data that a commit needs, for which a voter also frees history. NULL: make_space is used. */
     int (*make_space_for_commit)(void *context, uint64_t bytes, struct gossip_update *update);
+    /* How many of a content's wants are for data that may yet be refused, and so displaces only cached data. It is set
+     * together with make_space_for_commit. */
+    size_t (*count_doubtful_wants)(void *context, const struct replica_content_id *content);
     /* Whether this node may read the volume and is not one of its voters. Only such volumes go through the cache group. NULL:
      * none does. */
     bool (*caches)(void *context, const struct replica_id *volume);

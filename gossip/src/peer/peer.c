@@ -66,6 +66,12 @@ static int make_space_for_commit(void *context, uint64_t bytes, struct gossip_up
     return retention_reclaim_for_commit(&peer->retention, bytes, true, update);
 }
 
+static size_t count_doubtful_wants(void *context, const struct replica_content_id *content)
+{
+    const struct gossip_peer *peer = context;
+    return quorum_offer_count_unchecked(&peer->quorum, content);
+}
+
 /* The module quorum asks again by its own timers. */
 static int make_space_for_quorum(void *context, uint64_t bytes, struct gossip_update *update)
 {
@@ -336,6 +342,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .sources = bundle_sources,
                                                .make_space = make_space,
                                                .make_space_for_commit = make_space_for_commit,
+                                               .count_doubtful_wants = count_doubtful_wants,
                                                .former = former_voters,
                                                .may_read = may_read,
                                                .belongs = belongs,

@@ -68,9 +68,12 @@ static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, 
     if (rv != REPLICA_E_NOSPACE || !evicts || swarm->directory.make_space == NULL ||
         (bytes == REPLICA_CONTENTS_ALL && is_hopeless(swarm, lacking)))
         return rv;
-    return fetch->wants > 0 && swarm->directory.make_space_for_commit != NULL
-               ? swarm->directory.make_space_for_commit(swarm->directory.context, lacking, swarm->update)
-               : swarm->directory.make_space(swarm->directory.context, lacking, is_prefetch, swarm->update);
+
+    const struct gossip_swarm_directory *directory = &swarm->directory;
+    if (fetch->wants > 0 && directory->make_space_for_commit != NULL &&
+        fetch->wants > directory->count_doubtful_wants(directory->context, &fetch->content))
+        return directory->make_space_for_commit(directory->context, lacking, swarm->update);
+    return directory->make_space(directory->context, lacking, is_prefetch, swarm->update);
 }
 
 bool swarm_space_is_demanded_whole(const struct swarm_fetch *fetch)

@@ -586,8 +586,8 @@
     X(QUOTA_REFUSES_SHRINKING, "a commit that does not grow a volume passes, also over the quota")           \
     X(QUOTA_REFUSES_STAMPED, "a commit that may have been minted is not refused for a quota")                \
     X(QUOTA_REFUSES_PARTS, "a group commit is checked against a quota as a whole")                           \
-    X(QUOTA_BLOCKS_REMOVALS, "removals are committed without the changes that a quota has refused")          \
-    X(QUOTA_SPLITS_COMMITS, "a refused explicit commit does not publish its own removals")                   \
+    X(QUOTA_COUNTS_ASIDE, "files that were set aside do not count against a quota")                          \
+    X(QUOTA_OFFER_FREES_HISTORY, "no history is freed for data that a quota has not admitted")               \
     X(QUOTA_HISTORY_BY_AGE, "a full voter first frees history that is larger than its volume's quota")       \
     X(QUOTA_SET_BY_WRITER, "only an operator changes a quota")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \

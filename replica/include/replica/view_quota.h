@@ -3,8 +3,8 @@
  * Drafts grow on other threads, without an edit of the view. The node therefore keeps the account of a view, through a
  * hook, and the view counts its changes when the node asks for that. Without a hook, only the voters check the quota.
  *
- * A commit that the voters refuse keeps its changes, and each later commit would have them too. Removals are
- * therefore committed without them, so that they free space. Pure. */
+ * A commit that the voters refuse keeps all its changes. Its removals wait too, because a program may remove the previous
+ * checkpoint in the belief that the next one is saved. Pure. */
 #ifndef REPLICA_VIEW_QUOTA_H
 #define REPLICA_VIEW_QUOTA_H
 
@@ -29,13 +29,8 @@ bool replica_view_quota_find(const struct replica_view *view, struct replica_vie
 /* The usage that the volume will have with the view's changes. It reads each of them that the replica has not applied.
  * The view has a quota and a hook. Errors: CORRUPT, IO, NOMEM. */
 int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage);
-
-/* The voters have refused the commit in flight, which is about to be thawed. is_atomic: its caller relies on all or
- * nothing, so only the removals that came after an earlier refusal may go ahead. */
-void replica_view_quota_note_refusal(struct replica_view *view, bool is_atomic);
-/* Freezes those removals, and moves all other changes into later generations. Errors: NOTFOUND (there are none, or they
- * cannot be separated), CORRUPT, IO, NOMEM. */
-int replica_view_quota_freeze_removals(struct replica_view *view, const struct replica_id *commit,
-                                       uint64_t time_ms, struct replica_kv_batch *log);
+/* Checks whether a commit of the view's present changes, with that much further growth, would pass. It reads as much as a
+ * count. Errors: QUOTA, CORRUPT, IO, NOMEM. */
+int replica_view_quota_foresee(struct replica_view *view, uint64_t growth);
 
 #endif

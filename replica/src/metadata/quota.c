@@ -9,10 +9,46 @@
 
 #include <assert.h>
 
+/* A '#' stands for a hexadecimal digit. The match is strict, so that a directory of a user is not taken for one. */
+static const char ASIDE_PATTERN[] = "lost+found-########T######Z-########";
+#define ASIDE_SIZE (sizeof ASIDE_PATTERN - 1)
+
+static bool is_aside_name(const char *text)
+{
+    for (size_t i = 0; i < ASIDE_SIZE; i++) {
+        const bool is_digit = (text[i] >= '0' && text[i] <= '9') || (text[i] >= 'a' && text[i] <= 'f');
+        if (ASIDE_PATTERN[i] == '#' ? !is_digit : text[i] != ASIDE_PATTERN[i])
+            return false;
+    }
+    return true;
+}
+
+bool replica_quota_is_set_aside(const struct replica_target_name *name)
+{
+    const struct replica_path path = name->path;
+    size_t start = 0;
+
+    if (name->target != REPLICA_TARGET_PATH || REPLICA_MUTANT(QUOTA_COUNTS_ASIDE))
+        return false;
+
+    for (size_t end = 0; end <= path.size; end++) {
+        if (end < path.size && path.text[end] != '/')
+            continue;
+        if (end - start == ASIDE_SIZE && is_aside_name(path.text + start))
+            return true;
+        start = end + 1;
+    }
+    return false;
+}
+
 uint64_t replica_quota_of_entry(const struct replica_target_name *name, const struct replica_entry *entry)
 {
     const bool is_root = name->target == REPLICA_TARGET_PATH && name->path.size == 0;
     if (is_root || replica_tag_is_target(name))
+        return 0;
+
+    /* Otherwise the remains of a killed job would take the space that its retry needs. */
+    if (replica_quota_is_set_aside(name))
         return 0;
     return replica_quota_of_size(entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
 }

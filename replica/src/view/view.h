@@ -125,10 +125,6 @@ void view_limit_forget(struct replica_view *view); /* Names have changed without
 /* The first generation that the replica has not applied. */
 uint64_t view_limit_first_pending(struct replica_view *view, const struct replica_volume *volume);
 
-/* The generations of the changes that a quota has refused (view_quota_removals.c). They are not stored. */
-struct view_refusal {
-    uint64_t low, high; /* Removals of these may go ahead. */
-};
 /* Asks the hook whether an entry may replace another one, or NULL. Errors: QUOTA, CORRUPT, IO, NOMEM. */
 int view_quota_admit(struct replica_view *view, const struct replica_entry *entry,
                      const struct replica_entry *replaced);
@@ -177,7 +173,6 @@ struct replica_view {
     } unseen;
     struct view_bases bases;
     struct view_limit limit;
-    struct view_refusal refusal;
     struct view_tentative tentative;
     struct replica_view_leftover leftover;
     struct replica_view_unfinished_report unfinished;
@@ -664,7 +659,6 @@ bool view_lost_has_no_content(const struct replica_view *view, uint64_t generati
 
 /* view_forgotten.c. Errors: CORRUPT, IO, NOMEM. */
 int view_forgotten_load(struct replica_view *view);
-void view_forgotten_save(const struct replica_view *view, struct replica_kv_batch *log);
 void view_forgotten_clear(const struct replica_view *view, struct replica_kv_batch *log);
 
 /* view_mount.c. Errors: CORRUPT, IO, NOMEM. */

@@ -185,6 +185,7 @@ static int put_file(struct replica_view *view, struct replica_path directory, st
     if (rv != REPLICA_E_NOTFOUND) /* A path is collected once for each of its generations. */
         return rv;
     rv = replica_view_copy(view, path, &file->version, log);
+    view_generation_set_last(view, VIEW_SET_ASIDE, view->generations.newest);
     *n += rv == 0 && entry->kind != REPLICA_KIND_DIRECTORY;
     return rv;
 }

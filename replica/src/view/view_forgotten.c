@@ -28,7 +28,7 @@ static void code_forgotten(struct replica_codec *c, struct replica_view *view)
     replica_codec_end(c);
 }
 
-void view_forgotten_save(const struct replica_view *view, struct replica_kv_batch *log)
+static void save_forgotten(const struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct forgotten_key key = forgotten_key_of(view);
 
@@ -44,7 +44,7 @@ void replica_view_commit_note_forgotten(struct replica_view *view, uint64_t hlc,
     view_generation_set_last(view, VIEW_FORGOTTEN,
                              replica_max(view->generations.last[VIEW_FORGOTTEN], view->frozen.high));
     view->forgotten_hlc = hlc;
-    view_forgotten_save(view, log);
+    save_forgotten(view, log);
 }
 
 int view_forgotten_load(struct replica_view *view)

@@ -113,24 +113,3 @@ void view_generation_code_last(struct replica_codec *c, struct replica_view *vie
 {
     replica_codec_uint(c, &view->generations.last[property], UINT64_MAX);
 }
-
-static void shift_border(const struct replica_view *view, uint64_t high, uint64_t distance, uint64_t *border)
-{
-    if (*border >= view->generations.dirty_low && *border <= high)
-        *border += distance;
-}
-
-void view_generation_shift(struct replica_view *view, uint64_t high, uint64_t distance,
-                           struct replica_kv_batch *log)
-{
-    assert(high + distance <= view->generations.newest);
-    assert(view->generations.stage == 0);
-
-    for (size_t i = 0; i < VIEW_PROPERTIES; i++)
-        shift_border(view, high, distance, &view->generations.last[i]);
-    for (size_t i = 0; i < view->bases.n; i++)
-        shift_border(view, high, distance, &view->bases.items[i].generation);
-
-    view_forgotten_save(view, log);
-    replica_view_leftover_save(view, log);
-}

@@ -11,12 +11,12 @@
 #include "replica/codec.h"
 #include "replica/view_generation.h"
 
-/* What a module may know about all uncommitted changes up to some generation. The border follows when records move up. */
+/* What a module may know about all uncommitted changes up to some generation. */
 enum view_property {
     VIEW_LEFTOVER,  /* Their writer is gone (replica/view_leftover.h). UINT64_MAX: all, in a shared view. */
     VIEW_INHERITED, /* That writer had itself inherited them. */
     VIEW_FORGOTTEN, /* They were in a commit whose outcome the voters have forgotten (view_forgotten.c). */
-    VIEW_REFUSED,   /* They were in the first commit that a quota has refused (view_quota_removals.c). */
+    VIEW_SET_ASIDE, /* They were there when the view last set files aside (view_aside.c). */
     VIEW_EDITED,    /* The last of them was written at the current snapshot (replica/view_shown.h). */
     VIEW_UNKNOWN_BASIS, /* The snapshot at which they were written is not among view->bases. */
     VIEW_PROPERTIES
@@ -53,8 +53,5 @@ void view_generation_set_last(struct replica_view *view, enum view_property prop
 /* For the module that stores the property. */
 void view_generation_code_last(struct replica_codec *c, struct replica_view *view,
                                enum view_property property);
-/* Dirty records up to `high` have moved up by that distance. Moves all borders between them too, and saves the stored ones. */
-void view_generation_shift(struct replica_view *view, uint64_t high, uint64_t distance,
-                           struct replica_kv_batch *log);
 
 #endif

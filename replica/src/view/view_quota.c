@@ -2,6 +2,7 @@
 #include "replica/view_quota.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 #include "replica/quota.h"
 #include "view/view.h"
 
@@ -77,61 +78,81 @@ struct counting {
     int64_t usage;
 };
 
-/* The scan is at a key of the generations' index. A target counts where the scan meets its newest record. */
-static int count_record(struct counting *counting, const struct replica_scan *scan)
+static uint64_t usage_of(const struct replica_view *view, const struct replica_target_name *name,
+                         struct view_record *record)
 {
+    if (record->tombstone)
+        return 0;
+    record->entry.size = measure(view, &record->entry);
+
+    /* What a program writes beside such files counts until it is committed. Otherwise its writes would have no limit. */
+    if (record->generation > view->generations.last[VIEW_SET_ASIDE] && replica_quota_is_set_aside(name))
+        return replica_quota_of_size(record->entry.size);
+    return replica_quota_of_entry(name, &record->entry);
+}
+
+/* A target counts where the walk meets its newest record. */
+static int count_record(const struct replica_target_name *name, uint64_t generation, void *context)
+{
+    struct counting *counting = context;
     const struct replica_view *view = counting->view;
-    const uint64_t generation = replica_u64_decode(scan->rest);
-    char text[REPLICA_PATH_MAX + 1];
-    struct replica_target_name name;
     struct view_record record = {0};
     struct map_key overlay;
     uint64_t before = 0;
 
-    int rv = map_key_parse_target(scan->rest + 8, scan->rest_n - 8, text, &name);
-    if (rv != 0)
-        return rv;
-
-    view_record_key(view, &name, &overlay);
-    rv = view_record_newest(view, &overlay, generation - 1, view->generations.newest, &record);
+    view_record_key(view, name, &overlay);
+    int rv = view_record_newest(view, &overlay, generation - 1, view->generations.newest, &record);
     const bool is_newest = rv == 0 && record.generation == generation;
 
     if (is_newest && counting->has_base)
-        rv = replica_quota_of_target(replica_volume_map(counting->volume), &name,
+        rv = replica_quota_of_target(replica_volume_map(counting->volume), name,
                                      replica_volume_state(counting->volume)->applied_seq, &before);
-    if (is_newest && !record.tombstone) {
-        record.entry.size = measure(view, &record.entry);
-        counting->usage += (int64_t)replica_quota_of_entry(&name, &record.entry);
-    }
-    counting->usage -= (int64_t)before;
+    if (is_newest)
+        counting->usage += (int64_t)usage_of(view, name, &record) - (int64_t)before;
 
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged, so nobody sees it yet. */
 }
 
-int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
+static int count_usage(struct replica_view *view, const struct replica_volume *volume, bool has_base,
+                       uint64_t *ret_usage)
 {
-    uint64_t quota;
-    struct counting counting = {.view = view, .volume = find_quota(view, &quota)};
-    struct map_key first;
-    assert(counting.volume != NULL);
+    const uint64_t pending = view_limit_first_pending(view, volume);
+    struct counting counting = {.view = view, .volume = volume};
     assert(view->views->quota_hook != NULL);
 
-    /* Only the commit finds out what a graft moves or removes. The program of a private view may add files before it
-     * removes others in the same commit. In both cases, the view's own files are all that is certain to count. */
-    const uint64_t pending = view_limit_first_pending(view, counting.volume);
-    counting.has_base = (view->info.options.flags & REPLICA_VIEW_PRIVATE) == 0 &&
-                        view_graft_first(view, pending, UINT64_MAX, NULL) == NULL;
+    /* Only the commit finds out what a graft moves or removes, so the view's own files are all that is certain to count. */
+    counting.has_base = has_base && view_graft_first(view, pending, UINT64_MAX, NULL) == NULL;
     if (counting.has_base)
-        counting.usage = (int64_t)replica_quota_usage(counting.volume);
+        counting.usage = (int64_t)replica_quota_usage(volume);
 
-    view_index_generation_key(view, pending, &first);
-    struct replica_scan scan = MAP_SCAN_FROM(view->views->log, first, first.size - 8, 8);
-    while (replica_scan_next(&scan) && replica_u64_decode(scan.rest) <= view->generations.newest)
-        scan.rv = count_record(&counting, &scan);
-
-    const int rv = replica_scan_end(&scan);
+    const int rv = view_index_each(view, pending, view->generations.newest, count_record, &counting);
     if (rv == 0) /* The usage of uncounted totals is too low, so removals can exceed it. */
         *ret_usage = counting.usage > 0 ? (uint64_t)counting.usage : 0;
     return rv;
+}
+
+int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
+{
+    uint64_t quota;
+    const struct replica_volume *volume = find_quota(view, &quota);
+    assert(volume != NULL);
+
+    /* The program of a private view may add files before it removes others in the same commit. */
+    return count_usage(view, volume, (view->info.options.flags & REPLICA_VIEW_PRIVATE) == 0, ret_usage);
+}
+
+int replica_view_quota_foresee(struct replica_view *view, uint64_t growth)
+{
+    uint64_t quota, usage;
+    const struct replica_volume *volume = find_quota(view, &quota);
+    if (volume == NULL || view->views->quota_hook == NULL)
+        return 0;
+
+    const int rv = count_usage(view, volume, true, &usage);
+    if (rv != 0)
+        return rv;
+
+    /* Over its quota, a volume still takes changes that do not grow it. */
+    return usage + growth > replica_max(quota, replica_quota_usage(volume)) ? REPLICA_E_QUOTA : 0;
 }

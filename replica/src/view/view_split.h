@@ -3,9 +3,8 @@
  * A commit takes the lowest dirty generations. A split therefore begins new ones, and a *rule* moves the changes there that have to
  * stay behind:
  *
- *   view_select.c           the writes of a shared view that no request has picked
- *   view_withhold.c         unfinished saves, and the removals that wait for them
- *   view_quota_removals.c   all but the removals, after a quota has refused a commit
+ *   view_select.c     the writes of a shared view that no request has picked
+ *   view_withhold.c   unfinished saves, and the removals that wait for them
  *
  * The log kv must show the pending batch. Errors: CORRUPT, IO, NOMEM, and those of the rule. */
 #ifndef REPLICA_SRC_VIEW_SPLIT_H

@@ -654,8 +654,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_QUOTA_REFUSES_STAMPED] =
         "test_world_quota/a_stamped_commit_ends_although_the_quota_was_lowered",
     [REPLICA_MUTANT_QUOTA_REFUSES_PARTS] = "test_world_quota/a_group_commit_counts_as_a_whole",
-    [REPLICA_MUTANT_QUOTA_BLOCKS_REMOVALS] = "test_world_quota/refused_files_do_not_block_removals",
-    [REPLICA_MUTANT_QUOTA_SPLITS_COMMITS] = "test_world_quota/a_refused_explicit_commit_publishes_nothing",
+    [REPLICA_MUTANT_QUOTA_COUNTS_ASIDE] = "test_world_quota/files_that_were_set_aside_use_nothing",
+    [REPLICA_MUTANT_QUOTA_OFFER_FREES_HISTORY] = "test_world_quota/a_refused_commit_frees_no_history",
     [REPLICA_MUTANT_QUOTA_HISTORY_BY_AGE] = "test_world_quota/a_loop_of_checkpoints_spares_another_volume",
     [REPLICA_MUTANT_QUOTA_SET_BY_WRITER] = "test_control_quota/a_writer_cannot_escape_the_quota",
     [REPLICA_MUTANT_ORIGIN_SET_BY_ANYONE] = "test_control_origin/only_operators_add_origins_and_trust",

@@ -230,6 +230,7 @@ struct walk {
     const struct replica_volume *volume;
     char path[REPLICA_PATH_MAX + 1];
     char lacks[REPLICA_PATH_MAX + 1]; /* the last file without its bytes */
+    uint64_t aside_bytes;             /* of the files that were set aside */
 };
 
 static void walk_directory(struct walk *walk, size_t size);
@@ -248,6 +249,8 @@ static int walk_entry(void *context, struct replica_path name, const struct repl
             REPLICA_CONTENTS_FILLED &&
         !oracle_bucket_covers(walk->volume, &blob->content) && !replica_contents_origin_is(&blob->content))
         strcpy(walk->lacks, walk->path);
+    if (version->entry.kind == REPLICA_KIND_FILE && strstr(walk->path, "lost+found-") != NULL)
+        walk->aside_bytes += version->entry.size;
     if (version->entry.kind == REPLICA_KIND_DIRECTORY)
         walk_directory(walk, size + name.size);
     walk->path[size > 0 ? size - 1 : 0] = '\0';
@@ -292,9 +295,12 @@ static void check_bytes(struct world *world, size_t node)
 /* Replicas reach a state by different ways: from the log, by an image, or through a restart. */
 static void check_usage(struct world *world, size_t node, size_t v)
 {
-    const struct replica_totals *own = &replica_volume_state(oracle_replica(world, node, v))->totals;
+    struct walk walk = {.world = world, .node = node, .volume = oracle_replica(world, node, v)};
+    const struct replica_totals *own = &replica_volume_state(walk.volume)->totals;
 
-    if (own->is_uncounted || own->usage < own->bytes)
+    if (own->usage < own->bytes)
+        walk_directory(&walk, 0);
+    if (own->is_uncounted || own->usage + walk.aside_bytes < own->bytes)
         world_fail(world, "node %zu has lost the usage of a volume", node);
 
     for (size_t other = 0; other < node; other++) {

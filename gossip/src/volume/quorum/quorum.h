@@ -428,6 +428,9 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
                          struct gossip_update *update);
 int quorum_offer_event(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
                        struct gossip_update *update);
+/* The number of offers that want the content, although the quota of their volume may refuse its commit. */
+size_t quorum_offer_count_unchecked(const struct gossip_quorum *quorum,
+                                    const struct replica_content_id *content);
 bool quorum_offer_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                          const struct replica_content_id *content);
 /* Forgets all offers for the volume. */

@@ -167,6 +167,11 @@ int file_quota_decide(struct node_file *file)
                   false);
 }
 
+int file_quota_check(struct node_files *files, struct replica_view *view, uint64_t growth)
+{
+    return growth == 0 ? 0 : decide(&files->quotas, view, growth, false /* adds */);
+}
+
 bool file_quota_estimate(struct node_files *files, const struct replica_id *id, uint64_t *ret_usage)
 {
     struct file_quotas *quotas = &files->quotas;

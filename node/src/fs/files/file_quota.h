@@ -41,6 +41,9 @@ void file_quota_note_truncation(struct node_file *file);
  * CORRUPT, IO, NOMEM. */
 int file_quota_decide(struct node_file *file);
 
+/* Loop only. Checks whether edits that add so many bytes would be admitted now. Errors: as file_quota_decide. */
+int file_quota_check(struct node_files *files, struct replica_view *view, uint64_t growth);
+
 /* Loop only. The usage of the view's volume with the view's changes, for `df`. It is an upper bound while these are many.
  * False: no quota applies. */
 bool file_quota_estimate(struct node_files *files, const struct replica_id *view, uint64_t *ret_usage);

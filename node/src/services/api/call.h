@@ -236,6 +236,9 @@ void api_request_free_all(struct api_call *call);   /* the node has ended */
 bool api_call_space_is_coming(struct api_call *call, struct replica_space_wait *wait, int code);
 /* Operation: evicts cached data until `bytes` fit, as node_make_space does. Its outcome is 0 (try again) or an error. */
 void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capacity);
+/* The same for data of the call's view, which will add `growth` to the usage of its volume. Errors: also QUOTA. */
+void api_call_make_space_for_data(struct api_call *call, uint64_t bytes, bool needs_capacity,
+                                  uint64_t growth);
 /* The call has made progress, so its next api_call_make_space is a first attempt. */
 void api_call_reset_space(struct api_call *call);
 /* Operation: waits for the sync that makes a filled content COMPLETE. Errors: ABSENT (it was evicted), IO. */

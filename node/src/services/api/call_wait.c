@@ -5,6 +5,7 @@
 #include "platform/process/loop.h"
 #include "replica/contents_buffer.h"
 #include "replica/number.h"
+#include "replica/view_quota.h"
 
 #include <assert.h>
 
@@ -38,6 +39,23 @@ void api_call_make_space(struct api_call *call, uint64_t bytes, bool needs_capac
     api_task_wait(call);
     if (!node_make_space(api_node(call->api), waiter))
         api_task_resume(call, REPLICA_E_NOSPACE, NULL, 0);
+}
+
+void api_call_make_space_for_data(struct api_call *call, uint64_t bytes, bool needs_capacity, uint64_t growth)
+{
+    struct replica_view *view = api_call_view(call);
+    int rv = 0;
+
+    /* A storage node may free the history of any volume. That is too high a price for data whose commit would be refused. */
+    if (view != NULL && node_votes(api_node(call->api)))
+        rv = replica_view_quota_foresee(view, growth);
+    if (rv == 0) {
+        api_call_make_space(call, bytes, needs_capacity);
+        return;
+    }
+
+    api_task_wait(call);
+    api_task_resume(call, rv, NULL, 0);
 }
 
 void api_call_reset_space(struct api_call *call)

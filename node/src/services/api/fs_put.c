@@ -13,9 +13,11 @@
 #include "services/api/fs.h"
 
 #include "daemon/shell/node_route.h"
+#include "fs/files/file_quota.h"
 #include "replica/contents_files.h"
 #include "replica/contents_files_source.h"
 #include "replica/merkle.h"
+#include "replica/quota.h"
 #include "services/api/fs_intake.h"
 
 #include <assert.h>
@@ -251,6 +253,57 @@ static int read_items(struct putting *putting)
             return REPLICA_E_MALFORMED; /* cannot be: the whole message was found well-formed */
     }
     return 0;
+}
+
+/* The quota */
+
+/* The usage of the file that the item replaces, or 0. Its put reports a lookup that fails. */
+static uint64_t find_replaced_usage(const struct putting *putting, struct replica_view *view,
+                                    const struct item *item)
+{
+    struct replica_version version = {0};
+    uint64_t usage = 0;
+
+    if (replica_view_lookup(view, item->path, &version) == 0) {
+        node_files_refresh(node_get_files(api_node(putting->call->api)), &version.entry);
+        usage = replica_quota_of_size(version.entry.size);
+    }
+
+    replica_version_close(&version);
+    return usage;
+}
+
+/* What the files that have no name yet will add to the volume's usage; 0 if it has no quota. */
+static uint64_t find_growth(const struct putting *putting)
+{
+    struct replica_view *view = api_call_view(putting->call);
+    struct replica_view_quota quota;
+    uint64_t written = 0, replaced = 0;
+
+    if (view == NULL || !replica_view_quota_find(view, &quota))
+        return 0;
+
+    for (size_t i = putting->first; i < putting->n; i++) {
+        const struct item *item = &putting->items[i];
+        if (item->entry.kind != REPLICA_KIND_FILE)
+            continue;
+
+        written += replica_quota_of_size(item->fd >= 0 ? item->length : item->data_n);
+        replaced += find_replaced_usage(putting, view, item);
+    }
+    return written > replaced ? written - replaced : 0;
+}
+
+/* Data that is refused only when it gets its name would have filled the disk by then. */
+static int check_quota(const struct putting *putting)
+{
+    struct api_call *call = putting->call;
+
+    const int rv =
+        file_quota_check(node_get_files(api_node(call->api)), api_call_view(call), find_growth(putting));
+    if (rv != 0)
+        api_fs_fail_path(call, putting->items[0].path, rv, NULL, 0);
+    return rv;
 }
 
 /* Bytes, on a worker */
@@ -516,9 +569,10 @@ static void read_slice(struct api_call *call)
             if (call->code != REPLICA_E_NOSPACE)
                 break;
             node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
-            API_AWAIT(call, api_call_make_space(call, putting->items[putting->at].takes,
-                                                node_votes(api_node(call->api))));
-            if (call->code != 0)
+            API_AWAIT(call,
+                      api_call_make_space_for_data(call, putting->items[putting->at].takes,
+                                                   node_votes(api_node(call->api)), find_growth(putting)));
+            if (call->code != 0 && call->code != REPLICA_E_QUOTA)
                 node_full_note_put(api_node(call->api));
         } while (call->code == 0);
         if (call->code != 0)
@@ -566,7 +620,7 @@ void api_fs_put(struct api_call *call)
             .call = call, .contents = api_contents(call), .replace = true, .now_ns = api_fs_now_ns()};
         if (API_PARAMS(call, API_BOOL("parents", &putting->parents),
                        API_BOOL("replace", &putting->replace)) != 0 ||
-            read_items(putting) != 0)
+            read_items(putting) != 0 || check_quota(putting) != 0)
             return;
         do {
             API_AWAIT(call, api_task_call(call, read_slice));

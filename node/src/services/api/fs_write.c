@@ -176,7 +176,7 @@ static void change_bytes(struct api_call *call)
             call->changed_view = call->view_id;
             API_AWAIT(call, api_job(call, run_change));
             if (call->code == REPLICA_E_NOSPACE) {
-                API_AWAIT(call, api_call_make_space(call, writing->n, false));
+                API_AWAIT(call, api_call_make_space_for_data(call, writing->n, false, 0 /* growth */));
                 if (call->code != 0)
                     api_fs_fail_path(call, writing->path.path, call->code, NULL, 0);
             } else if (call->code == REPLICA_E_AGAIN) {
@@ -236,7 +236,7 @@ static void create_file(struct api_call *call)
             API_AWAIT(call, api_job(call, run_create));
             if (call->code != REPLICA_E_NOSPACE)
                 break;
-            API_AWAIT(call, api_call_make_space(call, writing->n, false));
+            API_AWAIT(call, api_call_make_space_for_data(call, writing->n, false, 0 /* growth */));
             node_files_release(&writing->file);
         } while (call->code == 0);
         if (call->code == 0)

@@ -144,7 +144,7 @@ struct replica_log_key replica_log_key_trees(const struct replica_id *volume)
 
 struct replica_log_key replica_log_key_usage(const struct replica_id *volume)
 {
-    return key_start(volume, 'U');
+    return key_start(volume, 'Q');
 }
 
 struct replica_log_key replica_log_key_rewound(const struct replica_id *volume)

@@ -28,7 +28,7 @@ struct replica_log_key replica_log_key_history(const struct replica_id *volume);
 struct replica_log_key replica_log_key_rewound(const struct replica_id *volume);                     /* r */
 struct replica_log_key replica_log_key_lean(const struct replica_id *volume);                        /* l */
 struct replica_log_key replica_log_key_trees(const struct replica_id *volume);                       /* T */
-struct replica_log_key replica_log_key_usage(const struct replica_id *volume);                       /* U */
+struct replica_log_key replica_log_key_usage(const struct replica_id *volume);                       /* Q */
 struct replica_log_key replica_log_key_start(const struct replica_id *volume);                       /* t */
 struct replica_log_key replica_log_key_summary(const struct replica_id *volume, uint64_t apply_seq); /* s */
 struct replica_log_key replica_log_key_horizon(const struct replica_id *volume);                     /* z */

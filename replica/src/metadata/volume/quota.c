@@ -1,8 +1,7 @@
 /* The usage of a volume across restarts.
  *
- * Release 0.6 refuses a checkpoint with further fields, so the usage has a record of its own. That release also writes
- * checkpoints without the record. The usage is then unknown, and the map is counted once, but only if the volume gets a
- * quota. */
+ * Older releases refuse a checkpoint with further fields, so the usage has a record of its own. They write checkpoints
+ * without that record. The usage is then unknown, and the map is counted once, but only if the volume has a quota. */
 #include "replica/quota.h"
 
 #include "metadata/map/map.h"

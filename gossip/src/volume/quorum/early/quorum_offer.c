@@ -235,6 +235,23 @@ int quorum_offer_receive(struct gossip_quorum *quorum, const struct gossip_quoru
     return rv;
 }
 
+size_t quorum_offer_count_unchecked(const struct gossip_quorum *quorum,
+                                    const struct replica_content_id *content)
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < quorum->offers_n && !REPLICA_MUTANT(QUOTA_OFFER_FREES_HISTORY); i++) {
+        const struct offer *offer = &quorum->offers[i];
+        if (!offer->wanted || !replica_content_id_equal(&offer->content, content))
+            continue;
+
+        const struct gossip_volume *volume = gossip_control_volume(quorum->control, &offer->volume);
+        if (volume != NULL && volume->quota != 0)
+            n++;
+    }
+    return n;
+}
+
 /* Whether the life in which the writer offered it is over. */
 static bool is_orphaned(const struct gossip_quorum *quorum, struct offer *offer)
 {

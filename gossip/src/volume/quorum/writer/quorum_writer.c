@@ -30,7 +30,6 @@
 #include "replica/view_leftover.h"
 #include "replica/view_unfinished.h"
 #include "volume/quorum/quorum_progress.h"
-#include "volume/quorum/writer/quorum_writer_quota.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -176,7 +175,6 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
         commit->callers_n = commit->later_n;
         commit->later_n = 0;
         commit->message = commit->later_message;
-        commit->is_freeing = false;
         replica_buffer_close(&commit->conditions);
         commit->conditions = commit->later_conditions;
         replica_buffer_init(&commit->later_conditions);
@@ -305,15 +303,8 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->is_background = replica_commit_is_background(cause);
     if (event->ops != NULL)
         rv = quorum_writer_given_freeze(quorum, commit, view, &id, event->ops, update);
-    else if (commit->is_freeing)
-        rv = quorum_writer_quota_freeze(commit, view, &id, update);
     else
         rv = replica_view_unfinished_freeze(view, cause, &id, commit->time_ms, &update->log);
-    if (rv == REPLICA_E_NOTFOUND && commit->is_freeing) {
-        quorum_writer_quota_answer(quorum, commit, update);
-        commit->again = update->again = true; /* Later callers may be waiting. */
-        return 0;
-    }
     if (rv == REPLICA_E_NOTFOUND) {
         quorum_writer_end_answer(quorum, commit, update);
         end_unbegun(quorum, commit, update);
@@ -327,9 +318,6 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->progress_at_ms = event->time.now_ms;
     quorum_writer_set_retry(quorum, commit, event->time, update);
     update->again = true; /* the freeze must be applied before the overlay is read */
-
-    if (commit->is_freeing)
-        return 0;
 
     rv = quorum_writer_leftover_begin(commit, view);
     if (rv != 0 || event->ops != NULL)

@@ -128,7 +128,6 @@ struct commit {
     uint64_t leftover_generation; /* Not 0: it is the automatic commit of the leftovers up to this one. */
     bool has_leftovers;           /* They are the only reason for `conditions`. */
     bool has_abandoned;           /* Abandoned files are the only reason for `conditions`. */
-    bool is_freeing; /* A quota has refused the callers' commit, and this one takes only its removals. */
     struct commit_sequence sequence;
     bool wants_turn;                  /* if it loses (quorum_turns.h) */
     struct replica_conflict conflict; /* when it fails with CONFLICT */

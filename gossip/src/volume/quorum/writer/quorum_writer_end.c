@@ -4,7 +4,6 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "volume/quorum/writer/quorum_writer_quota.h"
 
 #include <assert.h>
 #include <string.h>
@@ -107,10 +106,6 @@ void quorum_writer_end_answer(struct gossip_quorum *quorum, struct commit *commi
     struct replica_buffer paths;
     struct lost_context lost = {.paths = &paths, .n = commit->done.lost_n};
     assert(commit->dot.seq > 0 || commit->op_count == 0); /* without a dot there was nothing to publish */
-    if (commit->is_freeing) {
-        quorum_writer_quota_answer(quorum, commit, update);
-        return;
-    }
     replica_buffer_init(&paths);
     replica_buffer_append(&paths, commit->done.lost.data, commit->done.lost.size);
     collect_lost_of(quorum, commit, &lost);

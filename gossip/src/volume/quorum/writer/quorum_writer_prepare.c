@@ -6,7 +6,6 @@
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/quorum_purge.h"
-#include "volume/quorum/writer/quorum_writer_quota.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -186,6 +185,14 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
                  volume->name);
     else if (code == REPLICA_E_NOSPACE)
         describe_full_voters(quorum, commit, volume, outcome, ret_text);
+    else if (
+        code ==
+        REPLICA_E_QUOTA) /* No figure is named, because a failure is logged again whenever its text changes. */
+        snprintf(ret_text, REASON_MAX,
+                 "the commit would take \"%s\" over its quota; %s: remove files with `remora rm`, or raise "
+                 "the quota on a "
+                 "storage node with `remora volume set %s --quota SIZE`",
+                 volume->name, outcome, volume->name);
     else if (code == REPLICA_E_IO && (volume->safeguards & GOSSIP_SAFEGUARD_AUDIT) != 0)
         snprintf(ret_text, REASON_MAX,
                  "the storage nodes of \"%s\" cannot write their audit logs or stores; %s: run `remora "
@@ -221,8 +228,6 @@ static int fail_refused(struct gossip_quorum *quorum, struct commit *commit,
     char reason[REASON_MAX];
     if (rv != REPLICA_E_REFUSED)
         return rv;
-    if (code == REPLICA_E_QUOTA)
-        return quorum_writer_quota_refuse(quorum, commit, update);
     if (code == REPLICA_E_NOSPACE && commit->upload.failure != NULL)
         return quorum_writer_upload_fail(quorum, commit, code, "the storage nodes have no space for the data",
                                          update);

@@ -48,21 +48,26 @@ static int read_piece(const struct stream *stream, uint8_t *data, size_t *ret_n)
     return 0;
 }
 
+static struct remora_entry new_entry(struct stream *stream)
+{
+    return (struct remora_entry){.path = stream->path,
+                                 .kind = REMORA_FILE,
+                                 .mode = cli_make_mode(0666),
+                                 .uid = geteuid(),
+                                 .gid = getegid(),
+                                 .mtime_ns = client_clock_wall_ns(),
+                                 .fd = -1};
+}
+
 /* A stream of one short piece is put whole. A longer one is written into an empty file: a put of its first piece would be
  * a complete content, which the node sends to the voters although no commit will reference it. */
 static int send_piece(struct stream *stream, uint64_t offset, const uint8_t *data, size_t n)
 {
     struct cli *cli = stream->cli;
-    struct remora_entry entry = {.path = stream->path,
-                                 .kind = REMORA_FILE,
-                                 .mode = cli_make_mode(0666),
-                                 .uid = geteuid(),
-                                 .gid = getegid(),
-                                 .size = n < PIECE ? n : 0,
-                                 .data = data,
-                                 .fd = -1};
+    struct remora_entry entry = new_entry(stream);
     int error = 0;
-    entry.mtime_ns = client_clock_wall_ns();
+    entry.size = n < PIECE ? n : 0;
+    entry.data = data;
     if (offset == 0)
         error = remora_put(cli->remora, &cli->view, &entry, 1, true);
     if (error == 0 && (offset > 0 || n == PIECE))
@@ -70,7 +75,12 @@ static int send_piece(struct stream *stream, uint64_t offset, const uint8_t *dat
     return error == 0 ? 0 : cli_call_fail(cli, error, stream->path);
 }
 
-static int send_all(struct stream *stream, struct cli_count *ret_count)
+static int fail_changed(const struct stream *stream)
+{
+    return cli_fail(CLI_BUSY, "%s: the file changed while it was being read; nothing was put", stream->name);
+}
+
+static int send_pieces(struct stream *stream, struct cli_count *ret_count)
 {
     uint8_t *data = malloc(PIECE);
     uint64_t offset = 0;
@@ -86,10 +96,39 @@ static int send_all(struct stream *stream, struct cli_count *ret_count)
     }
     free(data);
     if (code == 0 && is_file && fstat(stream->fd, &after) == 0 && cli_source_changed(&before, &after))
-        code =
-            cli_fail(CLI_BUSY, "%s: the file changed while it was being read; nothing was put", stream->name);
+        code = fail_changed(stream);
     cli_count_file(ret_count, offset);
     return code;
+}
+
+/* The node reads the file itself. It thus refuses one that is too large before it stores anything, and skips holes. */
+static int send_file(struct stream *stream, uint64_t size, struct cli_count *ret_count)
+{
+    struct remora_entry entry = new_entry(stream);
+    entry.size = size;
+    entry.fd = stream->fd;
+
+    const int error = remora_put(stream->cli->remora, &stream->cli->view, &entry, 1, true);
+    if (error == REPLICA_E_BUSY)
+        return fail_changed(stream);
+    if (error != 0)
+        return cli_call_fail(stream->cli, error, stream->path);
+
+    (void)lseek(stream->fd, 0, SEEK_END); /* The next program that has this input must find it consumed. */
+    cli_count_file(ret_count, size);
+    return 0;
+}
+
+static int send_all(struct stream *stream, struct cli_count *ret_count)
+{
+    struct stat status;
+
+    /* The files of /proc and /sys look regular, but report a small size that is not their length. */
+    const bool is_large_file =
+        fstat(stream->fd, &status) == 0 && S_ISREG(status.st_mode) && (uint64_t)status.st_size > PIECE;
+    if (is_large_file && lseek(stream->fd, 0, SEEK_CUR) == 0)
+        return send_file(stream, (uint64_t)status.st_size, ret_count);
+    return send_pieces(stream, ret_count);
 }
 
 /* Opens the view, in which nothing may be in the way. */

@@ -25,7 +25,8 @@ from measure import CORES, Work, seconds
 MODULES = ["one_node", "mounted", "loading", "audited", "mount_pause", "previous", "source_tree", "encryption", "three_nodes", "following", "group_commits",
            "commit_versions", "trees", "checkpoints", "data_sets", "cache", "object_store", "importing", "in_place", "bucket", "recovery",
            "replacing", "volumes", "appending", "shared", "shared_lookups", "shared_upload", "tagging", "first_read", "serial_write",
-           "slow_writer", "write_cost", "network_rows", "origin_fleet", "scattered", "unlimited", "prefetching", "s3_reads"]
+           "slow_writer", "write_cost", "network_rows", "origin_fleet", "scattered", "unlimited", "prefetching", "s3_reads",
+           "checked_load"]
 
 
 class Bench:

@@ -1,5 +1,6 @@
 """Whether this machine can mount a volume, and mounts that end with their test."""
 import contextlib
+import ctypes
 import os
 import subprocess
 import unittest
@@ -12,6 +13,14 @@ KERNEL = tuple(int(part) for part in os.uname().release.split(".")[:2])
 DEVICES = "mount -t tmpfs none /dev && mknod -m 666 /dev/null c 1 3 && mknod -m 666 /dev/urandom c 1 9"  # and no /dev/fuse
 mounts = unittest.skipUnless(FUSE, "needs /dev/fuse and root")
 needs_fuse = unittest.skipUnless(os.environ.get("REMORA_FUSE") == "1" and os.access("/dev/fuse", os.R_OK | os.W_OK), "no FUSE")
+needs_passthrough = unittest.skipIf(KERNEL < (6, 9), "passthrough needs Linux 6.9")
+
+
+def cached_pages(fd):
+    """Counts the file's pages in the mount's own page cache, with cachestat(2)."""
+    counts = (ctypes.c_uint64 * 5)()
+    assert ctypes.CDLL(None).syscall(451, fd, (ctypes.c_uint64 * 2)(), counts, 0) == 0
+    return counts[0]
 
 
 @contextlib.contextmanager

@@ -18,21 +18,12 @@ import unittest.mock
 
 import remora
 from file_calls import read
-from mounting import FUSE, mounted
+from mounting import FUSE, cached_pages, mounted, needs_passthrough
 from processes import paused
-from restarts import KERNEL
 
 MIB = 1 << 20
 LARGE = 16 * MIB
 SHARDS = [f"model-{i}.safetensors" for i in range(4)]
-needs_passthrough = unittest.skipIf(KERNEL < (6, 9), "passthrough needs Linux 6.9")
-
-
-def cached_pages(fd):
-    """Counts the file's pages in the mount's own page cache, with cachestat(2)."""
-    counts = (ctypes.c_uint64 * 5)()
-    assert ctypes.CDLL(None).syscall(451, fd, (ctypes.c_uint64 * 2)(), counts, 0) == 0
-    return counts[0]
 
 
 @unittest.skipUnless(FUSE, "needs libfuse3 in the build, /dev/fuse and root")
@@ -116,6 +107,7 @@ class Passthrough(Case):
         for restarts in False, True:
             if restarts:
                 self.restart()
+                self.cache.cli("volume", "verify", "v")  # A start ends the checks on which passthrough rests.
             for name, cold in pairs:
                 later = self.open(name)
                 self.assertTrue(self.has_passthrough(later, data))

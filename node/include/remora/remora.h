@@ -204,7 +204,7 @@ void remora_open_ahead(struct remora *remora, const struct remora_view *view, co
 void remora_read_ahead(struct remora *remora, const struct remora_view *view, const char *path, size_t n);
 /* Has the node read the file's bytes through, against their content id; what is damaged it replaces by
  * another holder's. 0: they are well now; *ret_damaged (may be NULL): they were not. Nobody needs it before a
- * read, which is always verified; but bytes behind a descriptor are not. */
+ * read, which is always verified. The bytes behind a new descriptor were checked within the last day. */
 int remora_verify(struct remora *remora, const struct remora_view *view, const char *path, bool *ret_damaged);
 
 #define REMORA_E_NOMEM         (-1) /* out of memory */

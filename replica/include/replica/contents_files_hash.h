@@ -16,6 +16,8 @@ struct replica_file_reading {
     int fd;                    /* nobody should write to it meanwhile */
     uint64_t length;
     const uint8_t *known; /* a bit for each chunk whose id is there already: it is not read; NULL: none is */
+    uint64_t
+        *checksums; /* With ret_checksum, it gets the checksum of each chunk that is read. It may be NULL. */
     /* Others use the descriptor, too: then holes are read like all else, since to look for them moves its
      * offset */
     bool shared;

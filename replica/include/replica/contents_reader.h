@@ -1,7 +1,7 @@
 /* contents_reader: one content of a store (replica/contents_store.h), opened for many reads from any thread.
  *
- * Bytes are verified when they arrive, so they are not hashed again at each read. A whole content is read straight from its
- * file, after a check that the file is untouched. Of any other content, each chunk is verified when it is first read.
+ * A read checks the chunks that it touches, unless they have arrived or were checked within REPLICA_CONTENTS_TRUST_MS, and since the
+ * store was opened. A whole content that needs no check is read straight from its file, and can be handed out as a descriptor.
  *
  * While a reader is open, its content is not removed. Its chunks can still be evicted, unless they are held. */
 #ifndef REPLICA_CONTENTS_READER_H
@@ -28,6 +28,7 @@ struct replica_contents_copy {
         stamp; /* of a whole copy, which has another after any part was fetched again; 0: it is not whole */
     uint64_t evictions; /* in the whole store, since it was opened */
     uint64_t evicted;   /* `evictions` after the last one that may have taken a part of this content */
+    uint64_t now_ms, trusted_until_ms; /* Bytes that are read now must not be kept for longer. */
 };
 /* id may be NULL, which stands for data that is not in the store. */
 struct replica_contents_copy replica_contents_reader_copy(struct replica_contents *contents,
@@ -39,8 +40,13 @@ struct replica_contents_copy replica_contents_reader_copy(struct replica_content
 int replica_contents_reader_read(struct replica_contents_reader *reader, void *data, size_t n,
                                  uint64_t offset, size_t *ret_n);
 
+/* How many bytes of a whole content have to be checked before it is handed out. 0 for any other content. */
+uint64_t replica_contents_reader_unchecked(struct replica_contents_reader *reader);
+/* Checks about that many of them. Threads that check one content share the work. Errors as for reading. */
+int replica_contents_reader_check(struct replica_contents_reader *reader, uint64_t bytes);
+
 /* Hands out a read-only descriptor of a whole content, returned to the caller. Errors as for
- * reading; AGAIN (replica_contents_gather first); ABSENT also for a small content. */
+ * reading; AGAIN (check it first, or gather it if it is not whole); ABSENT also for a small content. */
 int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_fd);
 
 /* The first data (or hole) at or behind offset, in whole chunks: at worst all is data.

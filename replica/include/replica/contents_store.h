@@ -17,6 +17,9 @@
 /* Contents up to this size are always in packs. Larger ones of a single chunk are in packs if they were fetched. */
 #define REPLICA_CONTENTS_PACKED_MAX (64 * 1024)
 
+/* A chunk that has arrived or was checked is read without another check for at most a day, and only until the store is closed. */
+#define REPLICA_CONTENTS_TRUST_MS ((uint64_t)24 * 3600 * 1000)
+
 struct replica_contents_options {
     struct replica_kv *log; /* borrowed, outlives the contents; records under prefix `C` belong to them */
     uint64_t capacity;      /* bytes of contents at most; 0: no limit but the floor */
@@ -28,6 +31,8 @@ struct replica_contents_options {
      * it; may be NULL. */
     void (*on_damage)(void *context, const struct replica_content_id *id, const char *where);
     void *context;
+    uint64_t (*now_ms)(
+        void); /* by which checks expire; it may be called on any thread. NULL: they never do. */
 };
 
 /* Called about every MiB with the bytes done so far. A result other than 0 cancels the work (CANCELLED). */
@@ -69,7 +74,8 @@ int replica_contents_hold(struct replica_contents *contents, const struct replic
 void replica_contents_unhold(struct replica_contents_hold **hold); /* *hold may be NULL */
 
 /* Opens the own file of a whole content that is FILLED or COMPLETE, for reading; the handle of the disk is returned to
- * the caller. Nothing is read: the store checks only that the file has not changed since it was verified.
+ * the caller. Nothing is read: the store checks only that the file has not changed since it was verified. Programs get their
+ * descriptors from replica_contents_reader_fd.
  *
  * hands_out: the handle may outlive the call in any way, so the file is never punched again. Otherwise the caller must
  * hold the chunks that it reads.

@@ -39,7 +39,7 @@ from .connection import default_socket
 from .edits import Edits, Place, error_at
 from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
-from .streams import Held, Reader, open_local
+from .streams import Held, Reader, open_complete, open_local
 from .view import View, call, list_volumes
 from .wrappers import callers
 from .writers import CompressingWriter, Mode, TextWriter, abandoning
@@ -77,8 +77,10 @@ class _PicklableReader(Reader):
             raise Error(errno.ESTALE, f"{path} was changed after it was opened; open it again")
         # A program that reads a few columns of a large table does not need the rest of it on this node.
         # But the view of a transaction is not held, and may end before the file is closed.
-        is_lazy = view.held and not entry["complete"]
-        super().__init__(Held(view, found) if is_lazy else open_local(view, found))
+        if not view.held:
+            super().__init__(open_local(view, found))
+        else:
+            super().__init__(open_complete(view, found) if entry["complete"] else Held(view, found))
         self._origin = (fs, path, current)
 
     def __reduce_ex__(self, _protocol: object) -> tuple[Any, ...]:

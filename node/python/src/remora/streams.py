@@ -37,9 +37,9 @@ def reader_of(descriptor: int) -> int:
     return os.open(f"/proc/self/fd/{descriptor}", os.O_RDONLY | os.O_CLOEXEC)
 
 
-def open_local(view: View, path: str) -> io.FileIO:
+def open_local(view: View, path: str, if_ready: bool = False) -> io.FileIO:
     """Fetches a whole file and opens the node's copy. Its `name` is a local path while the file is open."""
-    result, descriptor = view.call("fs.open", path=path)
+    result, descriptor = view.call("fs.open", path=path, if_ready=if_ready)
     if descriptor < 0:  # The node stores a small file inline.
         descriptor = open_unnamed(in_memory=True)
         os.write(descriptor, result["data"])
@@ -117,8 +117,9 @@ class Held(InPlace):
     """A file that is only read, in parts. The node keeps it open, so it keeps its version and its data through reloads and
     the expiry of history."""
 
-    def __init__(self, view: View, path: str) -> None:
+    def __init__(self, view: View, path: str, trust_disk: bool = False) -> None:
         super().__init__(view, path, False)
+        self._trust_disk = trust_disk
         self._connection: Connection | None = None
         self._view_id = b""
         self._entry: dict[str, Any] = {}  # It is empty if the file has no handle.
@@ -154,7 +155,7 @@ class Held(InPlace):
         self._hold()
         if not self._entry:
             return super().readinto(buffer)
-        return self._read_into(buffer, path=self._entry["path"], handle=self._entry["handle"])
+        return self._read_into(buffer, path=self._entry["path"], handle=self._entry["handle"], trust_disk=self._trust_disk)
 
     def close(self) -> None:
         """The garbage collector may call this within another request, so the release is not awaited."""
@@ -260,6 +261,16 @@ class Reader(io.BufferedReader):
     @property
     def size(self) -> int:
         return size_of(self.raw)
+
+
+def open_complete(view: View, path: str) -> io.RawIOBase:
+    """Opens a file that is on the node. A descriptor may need a pass over all data first, which a read of a footer must not await."""
+    try:
+        return open_local(view, path, if_ready=True)
+    except OSError as problem:
+        if problem.errno != errno.EBUSY:
+            raise
+    return Held(view, path, trust_disk=True)
 
 
 def open_reader(view: View, path: str, whole: bool) -> Reader:

@@ -2,6 +2,7 @@
 #include "backends/store/store_internal.h"
 
 #include "gossip/readers.h"
+#include "platform/process/loop.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
 #include "replica/kv_leveldb.h"
@@ -144,7 +145,8 @@ static int open_contents(struct node_store *store, const struct node_store_optio
                                              .is_cache = options->is_cache,
                                              .reserve = &store->reserve,
                                              .on_damage = options->on_damage,
-                                             .context = options->context};
+                                             .context = options->context,
+                                             .now_ms = node_wall_ms /* It also advances during a suspend. */};
     int rv;
     assert(store->log != NULL); /* which has their index */
     if ((size_t)snprintf(path, sizeof path, "%s/contents", store->path) >= sizeof path)

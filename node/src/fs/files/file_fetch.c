@@ -2,11 +2,11 @@
  *
  * A fetch asks the swarm for the chunks that are missing. It waits while the space for them is taken by what
  * others are reading, and for holders that cannot be reached if its caller says how long. It ends once
- * nothing has come in for too long. A content whose file somebody touched is read through; if that finds
- * damage, it is fetched like any other that is missing.
+ * nothing has come in for too long. A content whose file somebody touched is read through, and so are the unchecked
+ * chunks before a descriptor. If that finds damage, the content is fetched like any other that is missing.
  *
  *   ASKING ─bytes are here─▸ done
- *     │ ▴          └─touched, or not whole for a descriptor─▸ VERIFYING ─▸ ASKING
+ *     │ ▴          └─touched, or not fit for a descriptor───▸ VERIFYING ─▸ ASKING
  *     ▾ │
  *    WAITING for space or holders                              └─no space to copy─▸ MAKING_SPACE ─▸ ASKING
  *
@@ -45,6 +45,9 @@
 #define REASON_TEXT      1280
 #define LOOK_MS          250  /* between looks at deadlines, and before holders are tried again */
 #define PAUSE_LOOK_MS    1000 /* before they are tried again while an origin limits its rate */
+
+/* The bytes that one job checks. Other jobs get their turn in between, so a small read never waits for a huge file. */
+#define CHECK_BYTES ((uint64_t)32 << 20)
 
 enum fetch_state {
     FETCH_BEGINNING,
@@ -533,6 +536,7 @@ static void verified(struct node_job *job)
 {
     struct node_file_fetch *fetch = (struct node_file_fetch *)job;
     assert(fetch->state == FETCH_VERIFYING);
+    fetch->progress_ms = node_now_ms(); /* The peers get their whole timeout for a repair. */
     if (fetch->fetching == NULL)
         remove_fetch(fetch);
     else if (fetch->code == 0 || fetch->code == REPLICA_E_CORRUPT || fetch->code == REPLICA_E_ABSENT)
@@ -544,17 +548,45 @@ static void verified(struct node_job *job)
         finish(fetch, fetch->code);
 }
 
-static void verify(struct node_file_fetch *fetch)
+static void run_check(struct node_job *job)
+{
+    struct node_file_fetch *fetch = (struct node_file_fetch *)job;
+    struct replica_contents_reader *reader = fetch->version->reader;
+
+    fetch->code = replica_contents_reader_check(reader, CHECK_BYTES);
+    atomic_store(&fetch->verified, fetch->content.length - replica_contents_reader_unchecked(reader));
+}
+
+static void checked(struct node_job *job)
+{
+    struct node_file_fetch *fetch = (struct node_file_fetch *)job;
+
+    /* The next round verifies a file that was touched. */
+    if (fetch->code == REPLICA_E_STALE)
+        fetch->code = 0;
+
+    if (fetch->code != 0)
+        fetch->damaged++;
+    verified(job);
+}
+
+static void submit_verifying(struct node_file_fetch *fetch, struct node_job job)
 {
     struct node_workers *workers = node_get_workers(fetch->file->files->node);
-    if (workers == NULL || ++fetch->damaged > FILE_DAMAGES_MAX) {
+    if (workers == NULL || fetch->damaged > FILE_DAMAGES_MAX) {
         finish(fetch, workers == NULL ? REPLICA_E_CANCELLED : REPLICA_E_IO);
         return;
     }
     fetch->state = FETCH_VERIFYING;
-    fetch->job = (struct node_job){.run = run_verify, .done = verified};
+    fetch->job = job;
     wake(fetch->file->files, node_now_ms() + LOOK_MS);
     node_workers_submit(workers, &fetch->job);
+}
+
+static void verify(struct node_file_fetch *fetch)
+{
+    fetch->damaged++;
+    submit_verifying(fetch, (struct node_job){.run = run_verify, .done = verified});
 }
 
 /* All that is wanted is here. A small content is read from memory; of a large one it is seen to that its file
@@ -575,6 +607,8 @@ static void use(struct node_file_fetch *fetch)
             close(fd);
         if (rv == REPLICA_E_STALE || (rv == REPLICA_E_AGAIN && whole))
             verify(fetch);
+        else if (rv == 0 && whole && replica_contents_reader_unchecked(fetch->version->reader) > 0)
+            submit_verifying(fetch, (struct node_job){.run = run_check, .done = checked});
         else if (rv == REPLICA_E_AGAIN) /* its chunks lie in several files, from which it is read */
             finish(fetch, 0);
         else if ((rv == REPLICA_E_CORRUPT || rv == REPLICA_E_ABSENT) && ++fetch->damaged <= FILE_DAMAGES_MAX)

@@ -114,6 +114,10 @@ static void log_fallback(struct node_file *file, const char *cause)
 static bool falls_back(const struct node_file_preloading *preloading, bool lacks_space)
 {
     const struct node_files *files = preloading->file->files;
+
+    if (preloading->is_required)
+        return false;
+
     const char *cause = preloading->model_bytes > prefetch_capacity(files->node) ? TOO_LARGE
                         : preloading->shards.are_too_many                        ? TOO_MANY
                         : is_disk_slow(files, preloading->model_bytes)           ? SLOW_DISK

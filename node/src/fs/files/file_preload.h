@@ -22,8 +22,9 @@ struct node_file_shards {
 struct node_file_preloading {
     struct node_file *file;
     struct node_file_shards shards;
-    bool needs_descriptor;               /* The file is made ready for node_file_read_fd. */
-    void (*done)(void *context);         /* Called once, on the loop. */
+    bool needs_descriptor;       /* The file is made ready for node_file_read_fd. */
+    bool is_required;            /* The file cannot be read on demand, so only is_abandoned ends the wait. */
+    void (*done)(void *context); /* Called once, on the loop. */
     bool (*is_abandoned)(void *context); /* Polled on the loop. */
     void *context;
     /* private */

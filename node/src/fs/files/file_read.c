@@ -3,6 +3,7 @@
 
 #include "replica/contents_draft_verified.h"
 #include "replica/contents_loan.h"
+#include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/merkle.h"
 
@@ -36,6 +37,45 @@ static int read_content(const struct file_version *version, bool verified, void 
     return rv == REPLICA_E_ABSENT || rv == REPLICA_E_STALE || rv == REPLICA_E_CORRUPT ? REPLICA_E_AGAIN : rv;
 }
 
+/* Errors: ABSENT (the store lacks the range, but has found no damage), IO, NOMEM. */
+static int read_committed(struct replica_contents *contents, const struct replica_content_id *content,
+                          void *data, size_t n, uint64_t offset, size_t *ret_n)
+{
+    struct replica_contents_reader *reader;
+
+    int rv = replica_contents_reader_open(contents, content, &reader);
+    if (rv != 0)
+        return rv;
+    rv = replica_contents_reader_read(reader, data, n, offset, ret_n);
+    replica_contents_reader_close(&reader);
+
+    /* Somebody has touched the file, or has made a hard link to it. */
+    if (rv == REPLICA_E_STALE)
+        rv = replica_contents_read(contents, content, offset, data, n, ret_n);
+    if (rv == REPLICA_E_CORRUPT || (rv == REPLICA_E_ABSENT && replica_contents_is_damaged(contents, content)))
+        return REPLICA_E_IO;
+    return rv;
+}
+
+/* A file that stays open after its commit keeps reading its draft, which has no checks. That is as good as a trusted content only for
+ * as long as such trust lasts. */
+static int read_draft(const struct file_version *version, bool verified, void *data, size_t n,
+                      uint64_t offset, size_t *ret_n)
+{
+    struct replica_content_id content;
+
+    if (node_wall_ms() >= version->opened_ms + REPLICA_CONTENTS_TRUST_MS &&
+        replica_draft_became(version->draft, &content)) {
+        const int rv = read_committed(version->files->contents, &content, data, n, offset, ret_n);
+        if (rv != REPLICA_E_ABSENT) /* After an eviction, only the draft has the bytes. */
+            return rv;
+    }
+
+    if (verified)
+        return replica_draft_verified_read(version->draft, data, n, offset, ret_n);
+    return replica_draft_read(version->draft, data, n, offset, ret_n);
+}
+
 /* The swarm hears of each chunk that was read, though it was here: so it knows how far a reader in order has
  * come, and brings what follows before he waits for it. */
 static void tell_read(struct node_file *file, const struct file_version *version, uint64_t offset, size_t n)
@@ -63,10 +103,8 @@ static int read_file(struct node_file *file, bool verified, void *data, size_t n
     int rv = 0;
     if (version->source == FILE_INLINE)
         read_inline(version, data, n, offset, ret_n);
-    else if (version->source == FILE_DRAFT && verified)
-        rv = replica_draft_verified_read(version->draft, data, n, offset, ret_n);
     else if (version->source == FILE_DRAFT)
-        rv = replica_draft_read(version->draft, data, n, offset, ret_n);
+        rv = read_draft(version, verified, data, n, offset, ret_n);
     else
         rv = read_content(version, verified, data, n, offset, ret_n);
     if (rv == 0 && version->source == FILE_CONTENT)

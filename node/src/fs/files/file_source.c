@@ -49,6 +49,36 @@ bool node_file_source_is_whole(struct node_file *file)
     return true;
 }
 
+bool node_file_source_is_damaged(struct node_file *file)
+{
+    struct replica_content_id content;
+    return files_content(file, &content) && replica_contents_is_damaged(file->files->contents, &content);
+}
+
+static uint64_t count_unchecked(const struct file_version *version)
+{
+    return version->source == FILE_CONTENT ? replica_contents_reader_unchecked(version->reader) : 0;
+}
+
+uint64_t node_file_source_unchecked(struct node_file *file)
+{
+    struct file_version *version = files_version(file);
+    const uint64_t bytes = count_unchecked(version);
+
+    files_version_release(version);
+    return bytes;
+}
+
+void node_file_source_check_briefly(struct node_file *file)
+{
+    struct file_version *version = files_version(file);
+    const uint64_t bytes = count_unchecked(version);
+
+    if (bytes > 0 && bytes <= NODE_FILE_BRIEF_CHECK_MAX)
+        (void)replica_contents_reader_check(version->reader, bytes);
+    files_version_release(version);
+}
+
 void node_file_source_disown(struct node_file *file)
 {
     struct file_version *version = files_version(file);

@@ -63,6 +63,7 @@ static struct file_version *new_version(struct node_files *files, enum file_sour
     atomic_init(&version->references, 1);
     version->files = files;
     version->source = source;
+    version->opened_ms = source == FILE_DRAFT ? node_wall_ms() : 0;
     return version;
 }
 

@@ -68,8 +68,8 @@ uint64_t node_files_entry_data_bytes(struct node_files *files, const struct repl
 
 /* Reading */
 
-/* Up to n bytes from offset; *ret_n < n only at the end of the file. A complete content is read by its
- * descriptor, without being hashed again. Errors: AGAIN (not all of it is on this node), IO, NOMEM. */
+/* Up to n bytes from offset; *ret_n < n only at the end of the file. Chunks that were not checked
+ * recently are checked first (replica/contents_reader.h). Errors: AGAIN (not all of it is on this node), IO, NOMEM. */
 int node_file_read(struct node_file *file, void *data, size_t n, uint64_t offset, size_t *ret_n);
 
 /* The same, and the chunks that it touches are hashed again: about half a millisecond each, for who is to be
@@ -146,7 +146,7 @@ void node_file_fetch_cancel(
     struct node_file_fetching *fetching); /* the same, and done is not called any more */
 
 /* A read-only descriptor to the bytes of a file that has one of its own on the disk; returned to the caller.
- * They never change. Errors: AGAIN (inline, packed, or not fetched whole: a draft, too, since that takes no
+ * They never change. Errors: AGAIN (inline, packed, unchecked, or not fetched whole: a draft, too, since that takes no
  * more writes then), IO. */
 int node_file_read_fd(struct node_file *file, int *ret_fd);
 

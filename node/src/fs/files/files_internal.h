@@ -96,6 +96,7 @@ struct file_version {
     uint8_t bytes[REPLICA_INLINE_MAX];
     struct replica_contents_reader *reader;
     struct replica_draft *draft;
+    uint64_t opened_ms;  /* of a draft, by the wall clock */
     atomic_bool unnamed; /* no view names the draft: it goes with this */
 };
 

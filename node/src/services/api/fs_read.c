@@ -5,6 +5,7 @@
 
 #include "fs/files/file_copy.h"
 #include "fs/files/file_scattered.h"
+#include "fs/files/file_source.h"
 #include "replica/catalog.h"
 #include "replica/contents_files.h"
 #include "replica/merkle.h"
@@ -169,6 +170,7 @@ struct reading {
     bool is_optional; /* fs.open: the caller prefers fs.read to waiting for a descriptor */
     bool trusts_disk; /* fs.read: the data is checked only as far as in a mount */
     bool damaged;
+    bool was_incomplete;        /* fs.open: the file needed more than a check */
     const char *copy_directory; /* NULL until a private copy was tried */
     uint64_t offset, size;
     size_t length;
@@ -279,13 +281,19 @@ static void locate_file(struct node_file_fetching *fetching, struct node_file_pl
     ret_place->path = reading->path.path;
 }
 
+static bool needs_only_brief_check(struct node_file *file)
+{
+    const uint64_t bytes = node_file_source_unchecked(file);
+    return bytes > 0 && bytes <= NODE_FILE_BRIEF_CHECK_MAX && node_file_source_is_whole(file);
+}
+
 static void fetch_missing(struct api_call *call)
 {
     struct reading *reading = call->state;
     const bool is_whole = reading->whole && !reading->is_copied;
     /* The files beside an earlier version are not those of the view. */
     const bool has_neighbours = !reading->verify && !reading->at.given;
-    if (reading->is_optional) {
+    if (reading->is_optional && !needs_only_brief_check(reading->file)) {
         api_call_fail(call, REPLICA_E_BUSY, "/%s: this node has no descriptor for the file yet",
                       reading->path.text);
         return;
@@ -295,6 +303,8 @@ static void fetch_missing(struct api_call *call)
         fail_reading(call, REPLICA_E_BUSY);
         return;
     }
+    if (reading->whole && !node_file_source_is_whole(reading->file))
+        reading->was_incomplete = true;
     reading->fetching = (struct node_file_fetching){.file = reading->file,
                                                     .offset = reading->offset,
                                                     .n = is_whole ? UINT64_MAX : reading->length,
@@ -390,7 +400,7 @@ static int run_copy(struct api_call *call)
 static bool wants_private_copy(struct api_call *call)
 {
     const struct reading *reading = call->state;
-    return !reading->verify && goes_as_descriptor(reading) && reading->attempts > 0 &&
+    return !reading->verify && goes_as_descriptor(reading) && reading->was_incomplete &&
            !reading->is_linkable && reading->copy_directory == NULL &&
            reading->blob.kind == REPLICA_BLOB_CONTENT &&
            node_file_copy_is_worthwhile(api_node(call->api), &call->volume_id, &reading->blob.content);

@@ -52,7 +52,7 @@ static int hold_file(struct gateway_session *session)
 }
 
 /* The node may have the data but no file of it, as with chunks that another version shares, or that wait for a
- * slow disk. Reads are then quicker than a copy. They also report any other cause of a failure here. */
+ * slow disk. Or it has not checked the file yet. Reads are then quicker than a pass over the whole file. They also report any other cause of a failure here. */
 static void try_descriptor(struct gateway_session *session)
 {
     (void)gateway_session_try(session, "fs.open",
@@ -116,13 +116,13 @@ bool gateway_body_open(struct gateway_body *body, struct gateway_session *sessio
             return gateway_session_fail(session, rv, ret_failure);
     }
 
-    /* A descriptor from an earlier request is used only while the node has the data. It may have dropped its
-     * copy because that was damaged or purged. */
-    if (!file->complete && session->file.fd >= 0) {
+    /* Each request asks for its own descriptor. Since the last one, the node may have dropped its copy because that
+     * was damaged or purged, or the copy's check may have expired. */
+    if (session->file.fd >= 0) {
         close(session->file.fd);
         session->file.fd = -1;
     }
-    if (is_large && file->complete && session->file.fd < 0)
+    if (is_large && file->complete)
         try_descriptor(session);
 
     body->fd = session->file.fd;

@@ -212,9 +212,15 @@ static void open_streamed(struct mirror_session *session, const char *path)
     close_streamed(session);
     session->open_path = strdup(path);
     session->open_fd = -1;
-    if (session->open_path != NULL && session->hashes && mirror_session_stat(session, path, &stat) == 0 &&
-        stat.is_local && stat.size > CLIENT_DATA_MAX)
-        remora_open(session->remora, &session->view, path, &session->open_fd, &stat.size, NULL);
+    if (session->open_path == NULL || !session->hashes || mirror_session_stat(session, path, &stat) != 0 ||
+        !stat.is_local || stat.size <= CLIENT_DATA_MAX)
+        return;
+
+    /* The client would time out while the node checks a large file for a descriptor. Without one, the file is read in pieces. */
+    (void)client_result_of_call_with(
+        session->remora, "fs.open",
+        FIELDS(CLIENT_VIEW(&session->view), field_text("path", path), field_bool("if_ready", true)), -1, NULL,
+        &session->open_fd);
 }
 
 int mirror_session_stream(struct mirror_session *session, const char *path, uint64_t offset, void *data,

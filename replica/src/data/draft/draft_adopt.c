@@ -42,13 +42,14 @@ static int check_capacity(struct replica_draft *draft)
 }
 
 /* Errors: BUSY (another program has changed the file), those of hashing. */
-static int hash_file(const struct adoption *adoption, struct replica_hash *ids,
+static int hash_file(const struct adoption *adoption, struct replica_hash *ids, uint64_t *checksums,
                      struct replica_sketcher *sketcher, uint64_t *ret_checksum)
 {
     struct replica_draft *draft = adoption->draft;
     const struct replica_file_reading reading = {.disk = files_disk(draft->files),
                                                  .fd = draft->fd,
                                                  .sketcher = sketcher,
+                                                 .checksums = checksums,
                                                  .length = adoption->size,
                                                  .progress = adoption->progress,
                                                  .context = adoption->context};
@@ -63,9 +64,11 @@ static int hash_file(const struct adoption *adoption, struct replica_hash *ids,
 static int adopt_file(const struct adoption *adoption, struct replica_content_id *ret_id)
 {
     struct replica_hash *ids = malloc(replica_merkle_chunks(adoption->size) * sizeof *ids);
+    uint64_t *checksums = calloc(replica_merkle_chunks(adoption->size), sizeof *checksums);
     char path[FILES_NAME_MAX];
     struct replica_sketcher sketcher = {0};
     struct store_incoming incoming = {.ids = ids,
+                                      .checksums = checksums,
                                       .sketcher = &sketcher,
                                       .length = adoption->size,
                                       .path = path,
@@ -73,12 +76,13 @@ static int adopt_file(const struct adoption *adoption, struct replica_content_id
                                       .may_defer = true,
                                       .progress = adoption->progress,
                                       .context = adoption->context};
-    int rv = ids == NULL ? REPLICA_E_NOMEM : check_capacity(adoption->draft);
+    int rv = ids == NULL || checksums == NULL ? REPLICA_E_NOMEM : check_capacity(adoption->draft);
     draft_files_path(adoption->draft->number, path);
     if (rv == 0)
-        rv = hash_file(adoption, ids, &sketcher, &incoming.checksum);
+        rv = hash_file(adoption, ids, checksums, &sketcher, &incoming.checksum);
     if (rv == 0)
         rv = store_add(&adoption->draft->files->store, &incoming, ret_id);
+    free(checksums);
     free(ids);
     return rv;
 }

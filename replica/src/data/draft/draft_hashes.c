@@ -373,6 +373,7 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
 
     assert(!replica_draft_is_writable(draft));
     assert(reading->observe == NULL);
+    assert(reading->checksums != NULL);
 
     if (known == NULL || sums == NULL)
         goto out;
@@ -385,6 +386,7 @@ int draft_hashes_complete(struct replica_draft *draft, const struct replica_file
         if (draft_hashes_get(draft, i, &ids[i], &sums[i].checksum)) {
             known[i / 8] |= (uint8_t)(1u << i % 8);
             sum += sums[i].checksum;
+            reading->checksums[i] = sums[i].checksum;
         } else
             unknown++;
     }

@@ -27,6 +27,7 @@ struct whole {
     uint64_t own;      /* … and of the others, once they are hashed */
     bool hashed;
     struct replica_hash *ids; /* NULL: not wanted */
+    uint64_t *checksums;      /* of each chunk in the file, if the ids are wanted */
     uint8_t *known;           /* a bit for each id that the base gave */
     uint8_t *shared;          /* … and for each chunk that stays where the base has it */
     int (*progress)(void *context, uint64_t bytes);
@@ -82,6 +83,8 @@ static int copy_chunk(struct whole *whole, uint32_t chunk)
         checksum = replica_chunk_checksum(chunk, whole->bytes, n);
         whole->checksum += checksum;
         whole->base_checksum += checksum;
+        if (whole->checksums != NULL)
+            whole->checksums[chunk] = checksum;
     }
     if (whole->cloned ? shared : replica_is_zero(whole->bytes, n))
         return 0;
@@ -195,7 +198,8 @@ static int hash_rest(struct whole *whole)
     const struct replica_file_reading reading = {.disk = files_disk(whole->draft->files),
                                                  .fd = whole->to,
                                                  .length = whole->size,
-                                                 .known = whole->known};
+                                                 .known = whole->known,
+                                                 .checksums = whole->checksums};
     int rv = whole->hashed ? 0 : draft_hashes_complete(whole->draft, &reading, whole->ids, &whole->own);
     whole->hashed = rv == 0;
     return rv;
@@ -241,6 +245,7 @@ static int adopt_file(struct whole *whole, const char *path, bool shares, struct
                    : store_add(&whole->draft->files->store,
                                &(struct store_incoming){.ids = whole->ids,
                                                         .checksum = whole->checksum + whole->own,
+                                                        .checksums = whole->checksums,
                                                         .length = whole->size,
                                                         .path = path,
                                                         .may_defer = true,
@@ -269,9 +274,10 @@ static int adopt_whole(struct whole *whole, struct replica_content_id *ret_id)
     char name[STORE_PATH_MAX];
     int rv;
     whole->ids = malloc(whole->chunks * sizeof *whole->ids);
+    whole->checksums = calloc(whole->chunks, sizeof *whole->checksums);
     whole->known = calloc(1, whole->chunks / 8 + 1);
     whole->shared = calloc(1, whole->chunks / 8 + 1);
-    rv = whole->ids == NULL || whole->known == NULL || whole->shared == NULL
+    rv = whole->ids == NULL || whole->checksums == NULL || whole->known == NULL || whole->shared == NULL
              ? REPLICA_E_NOMEM
              : files_make_temporary(files, name, &whole->to);
     if (rv != 0)
@@ -309,6 +315,7 @@ int draft_whole_adopt(struct replica_draft *draft, int (*progress)(void *context
     replica_contents_unhold(&hold);
     pthread_rwlock_unlock(&draft->lock);
     free(whole.ids);
+    free(whole.checksums);
     free(whole.known);
     free(whole.shared);
     free(whole.bytes);

@@ -125,11 +125,13 @@ static int check_still(struct intake *intake, uint64_t checksum)
     return rv;
 }
 
-/* Hashes all of it, and copies it if that is still to be done. */
-static int hash_source(struct intake *intake, struct replica_hash **ret_ids, uint64_t *ret_checksum)
+/* Hashes all of it, and copies it if that is still to be done. checksums: as in replica_file_reading. */
+static int hash_source(struct intake *intake, uint64_t *checksums, struct replica_hash **ret_ids,
+                       uint64_t *ret_checksum)
 {
     const struct replica_file_reading reading = {.fd = intake->cloned ? intake->to : intake->from,
                                                  .length = (uint64_t)intake->before.st_size,
+                                                 .checksums = checksums,
                                                  .shared = intake->shared && !intake->cloned,
                                                  .take =
                                                      intake->to >= 0 && !intake->cloned ? write_copy : NULL,
@@ -197,11 +199,14 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
         rv = intake_prepare(intake->copy, length);
     if (rv != 0)
         return rv;
+    uint64_t *checksums = calloc(replica_merkle_chunks(length) + 1u, sizeof *checksums);
+    if (checksums == NULL)
+        return REPLICA_E_NOMEM;
     intake->to = intake->copy->fd;
     rv = begin_copy(intake);
     store_space_set_copying(&files->store, &intake->remaining, intake->cloned ? 0 : allocated(intake));
     if (rv == 0)
-        rv = hash_source(intake, &ids, &checksum);
+        rv = hash_source(intake, checksums, &ids, &checksum);
     store_space_set_copying(&files->store, &intake->remaining, 0);
     if (rv == 0 && (rv = check_written(intake->to)) != 0)
         free(ids);
@@ -209,6 +214,7 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
         rv = store_add(&files->store,
                        &(struct store_incoming){.ids = ids,
                                                 .checksum = checksum,
+                                                .checksums = checksums,
                                                 .length = length,
                                                 .sketcher = &intake->copy->sketcher,
                                                 .path = intake->copy->path,
@@ -218,6 +224,7 @@ static int copy_whole(struct intake *intake, struct replica_content_id *ret_id)
                        ret_id);
         free(ids);
     }
+    free(checksums);
     return rv;
 }
 
@@ -232,7 +239,7 @@ static int find_held(struct intake *intake, struct replica_content_id *ret_id)
     intake->to = -1;
     intake->cloned = intake->frozen = false;
     show_writes(intake);
-    rv = hash_source(intake, &ids, &checksum);
+    rv = hash_source(intake, NULL, &ids, &checksum);
     if (rv != 0)
         return rv;
     contents_tree_root(ids, replica_merkle_chunks((uint64_t)intake->before.st_size),

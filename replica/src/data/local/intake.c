@@ -156,6 +156,8 @@ int intake_hash(struct replica_intake *intake, const struct replica_file_reading
         if (known[i / 8] >> i % 8 & 1) {
             ids[i] = intake->chunks[i].id;
             *ret_checksum += intake->chunks[i].checksum;
+            if (reading.checksums != NULL)
+                reading.checksums[i] = intake->chunks[i].checksum;
         }
     free(known);
     return rv;

@@ -12,16 +12,22 @@ uint64_t contents_loan_recall(struct store *store, struct store_item *item)
     return epoch;
 }
 
-static bool is_verified_in_own_file(struct store *store, struct store_item *item,
-                                    const struct replica_contents_loan *loan)
+static bool is_trusted_in_own_file(struct store *store, struct store_item *item,
+                                   const struct replica_contents_loan *loan)
 {
-    for (uint64_t chunk = loan->offset / REPLICA_CHUNK_SIZE;
+    for (uint32_t chunk = (uint32_t)(loan->offset / REPLICA_CHUNK_SIZE);
          chunk * REPLICA_CHUNK_SIZE < loan->offset + loan->n; chunk++) {
         struct store_page *page;
-        if (store_item_page(store, item, (uint32_t)(chunk / REPLICA_PAGE_CHUNKS), &page) != 0)
+
+        if (!store_trust_has(store, item, chunk))
+            return false;
+        if (store_is_whole(&item->head))
+            continue;
+
+        if (store_item_page(store, item, chunk / REPLICA_PAGE_CHUNKS, &page) != 0)
             return false;
         const struct store_place *place = &page->places[chunk % REPLICA_PAGE_CHUNKS];
-        if (place->file == 0 || place->file != item->head.own || !(place->flags & STORE_VERIFIED))
+        if (place->file == 0 || place->file != item->head.own)
             return false;
     }
     return true;
@@ -48,11 +54,15 @@ bool replica_contents_loan_run(struct replica_contents *contents, const struct r
     assert(loan->n > 0 && loan->offset + loan->n <= id->length);
     if (store_item_enter(store, id, &item) != 0)
         return false;
+    if (!is_trusted_in_own_file(store, item, loan)) {
+        store_item_leave(store, item);
+        return false;
+    }
     const uint64_t epoch = atomic_load(&item->epoch), own = item->head.own;
-    const bool is_verified = !store_is_whole(&item->head) && is_verified_in_own_file(store, item, loan);
+    const bool is_whole = store_is_whole(&item->head);
     int rv = store_read_open_whole(store, item, false, &handle);
     pthread_mutex_unlock(&store->lock);
-    if (is_verified)
+    if (!is_whole)
         rv = store_file_open(store, own, REPLICA_DISK_READ, &handle);
     if (rv == 0) {
         is_used = loan->prepare(loan, handle) && lend(store, item, epoch, loan);

@@ -111,6 +111,8 @@ static int hash_chunk(const struct part *part)
     else if (id != NULL)
         replica_merkle_chunk(part->chunk, n, id);
     atomic_fetch_add(&run->checksum, checksum);
+    if (reading->checksums != NULL)
+        reading->checksums[part->index] = checksum;
     if (reading->sketcher != NULL && !part->zero && reading->length >= REPLICA_CHUNK_SIZE) {
         struct replica_anchors anchors;
         replica_sketch_find_anchors(part->chunk, n, &anchors);

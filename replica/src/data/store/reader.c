@@ -1,9 +1,10 @@
-/* Contents that are open for reading. A whole content is read straight from its file, without the store's lock. Everything
- * else goes through the map. */
+/* Contents that are open for reading. A whole content whose chunks are all trusted is read straight from its file, without the
+ * store's lock. Everything else goes through the map. */
 #include "data/store/store.h"
 #include "replica/contents_reader.h"
 #include "replica/number.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 /* Readers keep at most this many handles, and this part of the disk's. Further readers open their file for each read. */
@@ -16,9 +17,10 @@ struct replica_contents_reader {
     struct store_item *item; /* NULL: the reader is in store->lazy_readers. */
     struct replica_slot slot;
     bool is_base;
-    pthread_rwlock_t lock; /* Held for reading while the handle is used. */
-    int handle;            /* of the own file of a whole content; -1: none */
-    uint64_t epoch;        /* The handle is valid while the item has this epoch. */
+    pthread_rwlock_t lock;             /* Held for reading while the handle is used. */
+    int handle;                        /* of the own file of a whole content; -1: none */
+    uint64_t epoch;                    /* The handle is valid while the item has this epoch. */
+    _Atomic uint64_t trusted_until_ms; /* Until then, reads through the handle need no check. */
 };
 
 /* Lock held. The reader keeps its reference to the item. */
@@ -107,6 +109,7 @@ void replica_contents_reader_close(struct replica_contents_reader **reader)
     if (gone->item == NULL) {
         replica_table_remove(&gone->store->lazy_readers, &gone->slot);
     } else {
+        store_checksums_commit(gone->store, gone->item);
         gone->item->readers--;
         gone->item->bases -= gone->is_base;
         store_item_put(gone->store, gone->item);
@@ -135,18 +138,42 @@ struct replica_contents_copy replica_contents_reader_copy(struct replica_content
     if (item->head.state == REPLICA_CONTENTS_COMPLETE && store_is_whole(&item->head))
         copy.stamp = item->head.own + item->head.mtime_ns;
     copy.evicted = *store_evicted_slot(store, id);
+    copy.now_ms = store_trust_now_ms(store);
+    copy.trusted_until_ms = store_trust_expiry_ms(store, item);
     store_item_leave(store, item);
     return copy;
 }
 
-/* Errors: AGAIN (there is no handle), STALE (it has become invalid), and those of the disk. */
+/* The store's lock is held. */
+static void update_trust(struct replica_contents_reader *reader)
+{
+    const bool is_trusted = store_trust_lacking(reader->store, reader->item) == 0;
+    reader->trusted_until_ms = is_trusted ? store_trust_expiry_ms(reader->store, reader->item) : 0;
+}
+
+/* The reader's lock is held. */
+static int read_checking(struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset)
+{
+    struct store *store = reader->store;
+
+    pthread_mutex_lock(&store->lock);
+    const int rv = store_read_through(store, reader->item, reader->handle, reader->epoch, offset, data, n);
+    update_trust(reader);
+    pthread_mutex_unlock(&store->lock);
+    return rv;
+}
+
+/* Errors: AGAIN (there is no handle), STALE (it has become invalid), and those of the disk and of a check. */
 static int read_directly(struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset)
 {
     struct replica_disk *disk = reader->store->disk;
     int rv = REPLICA_E_AGAIN;
     pthread_rwlock_rdlock(&reader->lock);
     if (reader->handle >= 0) {
-        rv = disk->ops->read(disk, reader->handle, data, n, offset);
+        if (store_trust_now_ms(reader->store) < reader->trusted_until_ms)
+            rv = disk->ops->read(disk, reader->handle, data, n, offset);
+        else
+            rv = read_checking(reader, data, n, offset);
         if (atomic_load(&reader->item->epoch) != reader->epoch)
             rv = REPLICA_E_STALE;
     }
@@ -154,7 +181,7 @@ static int read_directly(struct replica_contents_reader *reader, void *data, siz
     return rv;
 }
 
-/* opens: a whole content gets a handle for the next reads. A content of one chunk is always verified once. */
+/* opens: a whole content gets a handle for the next reads. */
 static int read_by_map(struct replica_contents_reader *reader, void *data, size_t n, uint64_t offset,
                        bool opens)
 {
@@ -175,6 +202,7 @@ static int read_by_map(struct replica_contents_reader *reader, void *data, size_
         pthread_mutex_unlock(&store->lock);
         return rv;
     }
+    update_trust(reader);
     pthread_mutex_unlock(&store->lock);
     if (rv != 0)
         return rv;
@@ -206,13 +234,73 @@ int replica_contents_reader_read(struct replica_contents_reader *reader, void *d
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
 
+uint64_t replica_contents_reader_unchecked(struct replica_contents_reader *reader)
+{
+    struct store *store = reader->store;
+    uint64_t chunks = 0;
+
+    /* It is packed, and its record may not be loaded. */
+    if (reader->id.length <= REPLICA_CONTENTS_PACKED_MAX)
+        return 0;
+
+    pthread_mutex_lock(&store->lock);
+    if (store_is_whole(&reader->item->head))
+        chunks = store_trust_lacking(store, reader->item);
+    pthread_mutex_unlock(&store->lock);
+
+    return replica_min(chunks * REPLICA_CHUNK_SIZE, reader->id.length);
+}
+
+/* Errors: NOTFOUND (all chunks are trusted), and those of reading. */
+static int check_next(struct replica_contents_reader *reader, uint8_t *buffer)
+{
+    uint32_t chunk;
+    size_t n;
+
+    pthread_mutex_lock(&reader->store->lock);
+    const int rv = store_trust_pick(reader->store, reader->item, &chunk);
+    update_trust(reader); /* Otherwise the read could skip the check of a chunk that has lost its trust. */
+    pthread_mutex_unlock(&reader->store->lock);
+    if (rv != 0)
+        return rv;
+
+    return replica_contents_reader_read(reader, buffer, REPLICA_CHUNK_SIZE, chunk * REPLICA_CHUNK_SIZE, &n);
+}
+
+int replica_contents_reader_check(struct replica_contents_reader *reader, uint64_t bytes)
+{
+    int rv = 0;
+
+    assert(reader->id.length > REPLICA_CONTENTS_PACKED_MAX);
+
+    uint8_t *buffer = malloc(replica_merkle_chunk_size(reader->id.length, 0));
+    if (buffer == NULL)
+        return REPLICA_E_NOMEM;
+
+    for (uint64_t done = 0; rv == 0 && done < bytes; done += REPLICA_CHUNK_SIZE)
+        rv = check_next(reader, buffer);
+
+    free(buffer);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Each call returns a new descriptor, because its user may move its offset. */
 int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_fd)
 {
-    const struct replica_content_id *id = &reader->id;
-    const int rv = id->length <= REPLICA_CONTENTS_PACKED_MAX
-                       ? REPLICA_E_ABSENT
-                       : replica_contents_open_file(&reader->store->base, id, true, ret_fd);
+    struct store *store = reader->store;
+    int rv;
+
+    if (reader->id.length <= REPLICA_CONTENTS_PACKED_MAX)
+        return REPLICA_E_ABSENT;
+
+    /* The store does not see the reads through a descriptor, so all checks have to come first. */
+    pthread_mutex_lock(&store->lock);
+    if (store_is_whole(&reader->item->head) && store_trust_lacking(store, reader->item) > 0)
+        rv = REPLICA_E_AGAIN;
+    else
+        rv = store_read_open_whole(store, reader->item, true, ret_fd);
+    pthread_mutex_unlock(&store->lock);
+
     return rv == REPLICA_E_CORRUPT ? REPLICA_E_ABSENT : rv;
 }
 

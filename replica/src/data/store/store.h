@@ -16,6 +16,7 @@
  *   store_evict.c    eviction, removal, and holds
  *   store_shed.c     eviction while the log cannot be written
  *   store_read.c     reading; reader.c adds a fast path for whole contents
+ *   store_trust.c    which chunks need no check; store_checksums.c makes the check of the others cheap
  *   contents_loan.c  reading without a copy
  *   store_gather.c   reading through, and making whole
  *   store_fold.c     tail files, which the versions of a growing file share
@@ -42,6 +43,7 @@
 #include "data/contents/contents_tree.h"
 #include "data/store/store_behind.h"
 #include "data/store/store_deferred.h"
+#include "data/store/store_trust.h"
 #include "replica/contents_store.h"
 #include "replica/error.h"
 #include "replica/scan.h"
@@ -53,7 +55,7 @@
 
 #define STORE_PATH_MAX        128
 #define STORE_DIRECTORY_FILES 4096 /* Files with consecutive numbers share a directory, and so its sync. */
-/* Pages stay in memory up to this many chunks (12 MiB), beside those that are being written. */
+/* Pages stay in memory up to this many chunks (14 MiB), beside those that are being written. */
 #define STORE_LOADED_CHUNKS_MAX (256u << 10)
 #define STORE_EVICTED_SLOTS     4096 /* Contents that share a slot only cost each other cached pages. */
 
@@ -62,7 +64,6 @@ enum {
     STORE_HOLE = 1,
     STORE_UNSYNCED = 2,
     STORE_PACKED = 4,
-    STORE_VERIFIED = 8, /* The bytes have matched their id since the page was loaded. */
     STORE_WRITING = 16, /* The chunk is absent, and a thread is writing it to the own file. */
     STORE_SYNCING = 32, /* The running sync covers it. */
 };
@@ -80,7 +81,9 @@ struct store_page {
     bool is_changed; /* It differs from its record. */
     bool
         is_deferred; /* It waits for the chunks of item->awaited, and is not in the index of similar pages yet. */
+    bool has_new_checksums; /* They differ from their record. */
     struct replica_hash *ids;
+    uint64_t *checksums; /* store_checksums.c */
     struct store_place places[];
 };
 
@@ -120,6 +123,7 @@ struct store_item {
     struct replica_hash *page_ids; /* NULL: not loaded, or not known */
     struct replica_list holds;
     struct store_provenance *provenance; /* of an origin content; NULL: not loaded */
+    struct store_trust *trust;           /* NULL: no chunk is trusted */
     struct replica_content_id *awaited;  /* NULL: no page is deferred */
     _Atomic uint64_t epoch;              /* It changes whenever a chunk loses its place. */
     uint64_t reserved;
@@ -203,6 +207,7 @@ struct store {
     struct store_pace pace;
     struct replica_table items;
     uint64_t loaded_chunks;
+    struct store_trusts trusts;
     struct replica_list filled;
     struct store_release *releases;
     size_t releases_n, releases_capacity;
@@ -318,6 +323,7 @@ enum store_tag {
     STORE_TAG_MAP = 'a',
     STORE_TAG_HEAD = 'c',
     STORE_TAG_DAMAGED = 'd',
+    STORE_TAG_CHECKSUMS = 'e',
     STORE_TAG_UNCHECKED = 'j',
     STORE_TAG_SAMPLE = 'm',
     STORE_TAG_FILE = 'n',
@@ -383,6 +389,17 @@ int store_record_commit(struct store *store, int code);
 /* store_record_save, then store_record_commit. Every change of an item ends with this, even after an error. */
 int store_record_finish(struct store *store, struct store_item *item, int code);
 
+/* store_checksums.c. i: a chunk of the page. A checksum of 0 is unknown. */
+uint64_t store_checksums_get(const struct store_item *item, const struct store_page *page, uint32_t i);
+void store_checksums_set(const struct store_item *item, struct store_page *page, uint32_t i,
+                         uint64_t checksum);
+void store_checksums_load(struct store *store, const struct store_item *item, struct store_page *page);
+/* These two change store->batch. */
+void store_checksums_save(struct store *store, struct store_item *item);
+void store_checksums_delete(struct store *store, const struct store_item *item);
+/* Records the checksums that reads have learnt. */
+void store_checksums_commit(struct store *store, struct store_item *item);
+
 /* store_map.c */
 /* Makes an ABSENT content PARTIAL. */
 int store_map_begin(struct store *store, struct store_item *item);
@@ -395,6 +412,9 @@ int store_map_learn_page(struct store *store, struct store_item *item, uint32_t 
 bool store_map_is_false_hole(const struct store_item *item, const struct store_page *page, uint32_t i);
 /* Gives an absent chunk a place. The caller accounts for the file's bytes. */
 void store_map_set(struct store_item *item, struct store_page *page, uint32_t i, struct store_place place);
+/* The same for bytes that have just matched their id, and that have this checksum. */
+void store_map_set_checked(struct store *store, struct store_item *item, struct store_page *page, uint32_t i,
+                           struct store_place place, uint64_t checksum);
 /* Lets absent chunks share the places that they have in the source's page. */
 int store_map_share(struct store *store, struct store_item *item, struct store_page *page,
                     struct store_item *source, const struct store_page *from,
@@ -465,6 +485,7 @@ int store_write_close_pack(struct store *store);
 struct store_incoming {
     const struct replica_hash *ids; /* of its chunks */
     uint64_t checksum;              /* 0: unknown */
+    const uint64_t *checksums;      /* of the chunks in its file */
     uint64_t length;
     const struct replica_sketcher *sketcher; /* It has seen all chunks. It may be NULL. */
     const void *data;                        /* its bytes, if they go into a pack */
@@ -546,9 +567,14 @@ int store_evict_item(struct store *store, struct store_item *item);
 int store_shed_recover(struct store *store);
 
 /* store_read.c */
-/* Releases the lock in between. verifies: every chunk is hashed, even if it was verified before. Errors: those of replica_contents_read. */
+/* Releases the lock in between. verifies: every chunk is compared with its id, even if it is trusted. Errors: those of replica_contents_read. */
 int store_read_range(struct store *store, struct store_item *item, uint64_t offset, uint8_t *data, size_t n,
                      bool verifies);
+/* The same without `verifies`, through a handle of the own file from that epoch. A handle that stays open keeps the kernel's read-ahead going. */
+int store_read_through(struct store *store, struct store_item *item, int handle, uint64_t epoch,
+                       uint64_t offset, uint8_t *data, size_t n);
+/* Checks that the own file has zeros in the place of a hole. Releases the lock in between. Errors: CORRUPT, NOMEM. */
+int store_read_check_hole(struct store *store, struct store_item *item, uint32_t chunk);
 int store_read(struct replica_contents *contents, const struct replica_content_id *id, uint64_t offset,
                void *data, size_t n, size_t *ret_n);
 int store_read_piece(struct replica_contents *contents, const struct replica_content_id *id,

@@ -93,7 +93,7 @@ static int map_page(struct store *store, const struct adding *adding, uint32_t i
     if (rv != 0)
         return rv;
     if (item->id.length <= REPLICA_CHUNK_SIZE && contents_tree_is_hole(&item->id, 0, &ids[0]))
-        store_map_set(item, page, 0, (struct store_place){.flags = STORE_HOLE});
+        store_map_set_checked(store, item, page, 0, (struct store_place){.flags = STORE_HOLE}, 0);
     for (uint32_t i = 0; i < page->n; i++) {
         const uint32_t n = replica_merkle_chunk_size(item->id.length, store_chunk(page, i));
         if (store_is_present(&page->places[i]))
@@ -101,7 +101,8 @@ static int map_page(struct store *store, const struct adding *adding, uint32_t i
         if (is_shared(adding, store_chunk(page, i))) {
             store_set_bit(&shared, i, true);
         } else {
-            store_map_set(item, page, i, own);
+            store_map_set_checked(store, item, page, i, own,
+                                  adding->incoming->checksums[store_chunk(page, i)]);
             item->unsaved += n;
             store->unsaved += n;
         }
@@ -180,8 +181,7 @@ static int check_briefly(struct store *store, const struct replica_content_id *i
     rv = store_item_enter(store, id, &item);
     if (rv != 0)
         return rv;
-    if (item->pages[0] != NULL)
-        item->pages[0]->places[0].flags &= (uint8_t)~STORE_VERIFIED;
+    store_trust_revoke(item, 0);
     rv = store_read_range(store, item, 0, &byte, 1, false);
     store_item_leave(store, item);
     return rv;
@@ -256,12 +256,15 @@ static int add_large(struct store *store, const struct replica_hash *ids, const 
 {
     char path[STORE_PATH_MAX];
     struct replica_sketcher sketcher = {0};
-    struct store_incoming incoming = {.ids = ids, .length = n, .sketcher = &sketcher, .path = path};
+    uint64_t checksums[REPLICA_CONTENTS_INGEST_MAX / REPLICA_CHUNK_SIZE];
+    struct store_incoming incoming = {
+        .ids = ids, .checksums = checksums, .length = n, .sketcher = &sketcher, .path = path};
     int rv;
     for (uint32_t i = 0; i < replica_merkle_chunks(n); i++) {
         const uint8_t *chunk = (const uint8_t *)data + i * REPLICA_CHUNK_SIZE;
         struct replica_anchors anchors;
-        incoming.checksum += replica_chunk_checksum(i, chunk, replica_merkle_chunk_size(n, i));
+        checksums[i] = replica_chunk_checksum(i, chunk, replica_merkle_chunk_size(n, i));
+        incoming.checksum += checksums[i];
         replica_sketch_find_anchors(chunk, n > REPLICA_CHUNK_SIZE ? replica_merkle_chunk_size(n, i) : 0,
                                     &anchors);
         replica_sketch_add(&sketcher, i, &anchors);

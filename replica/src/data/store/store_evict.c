@@ -86,6 +86,7 @@ int store_evict_item(struct store *store, struct store_item *item)
     }
     store_record_delete(store, item);
     store_item_free_pages(store, item);
+    store_trust_forget(item);
     store_space_set_reserved(store, item, 0);
     item->head = (struct store_head){.state = REPLICA_CONTENTS_ABSENT};
     item->is_open = item->leads = false;

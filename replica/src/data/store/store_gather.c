@@ -58,20 +58,13 @@ int store_gather_trim_own(struct store *store, struct store_item *item)
 
 /* The pass */
 
-/* A descriptor shows what the file has in a hole's place, so that must be zeros. */
-static int check_hole(struct pass *pass, uint32_t chunk, size_t n)
+static void note_checksum(struct pass *pass, uint32_t chunk, uint64_t checksum)
 {
-    struct replica_disk *disk = pass->store->disk;
-    const struct store_place own = {.file = pass->item->head.own};
-    const uint64_t at = chunk * REPLICA_CHUNK_SIZE;
-    int handle, rv = 0;
-    if (own.file == 0 || store_file_open(pass->store, own.file, REPLICA_DISK_READ, &handle) != 0)
-        return 0;
-    if (disk->ops->has_data(disk, handle, at, n) &&
-        (disk->ops->read(disk, handle, pass->data, n, at) != 0 || !replica_is_zero(pass->data, n)))
-        rv = store_damage_set_aside(pass->store, pass->item, own);
-    disk->ops->close(disk, handle);
-    return rv;
+    struct store_page *page = pass->item->pages[chunk / REPLICA_PAGE_CHUNKS];
+
+    pass->checksum += checksum;
+    if (page != NULL) /* It may have been freed while the lock was released. */
+        store_checksums_set(pass->item, page, chunk % REPLICA_PAGE_CHUNKS, checksum);
 }
 
 static int pass_chunk(struct pass *pass, uint32_t chunk)
@@ -91,12 +84,12 @@ static int pass_chunk(struct pass *pass, uint32_t chunk)
         return store_damage_set_aside(store, item, (struct store_place){.file = own});
 
     file = page->places[i].file;
-    rv = file == 0 ? check_hole(pass, chunk, n) : store_read_range(store, item, at, pass->data, n, true);
+    rv = file == 0 ? store_read_check_hole(store, item, chunk)
+                   : store_read_range(store, item, at, pass->data, n, true);
     if (rv != 0)
         return rv;
     pthread_mutex_unlock(&store->lock);
-    if (file != 0)
-        pass->checksum += replica_chunk_checksum(chunk, pass->data, n);
+    const uint64_t checksum = file != 0 ? replica_chunk_checksum(chunk, pass->data, n) : 0;
     if (file != 0 && file != own && pass->gathers)
         rv = store_write_slot(store, own, REPLICA_DISK_WRITE, chunk, pass->data, n, false);
     if (rv == 0 && pass->progress != NULL && pass->progress(pass->context, at + n) != 0)
@@ -104,6 +97,7 @@ static int pass_chunk(struct pass *pass, uint32_t chunk)
     pthread_mutex_lock(&store->lock);
     if (atomic_load(&item->epoch) != pass->epoch)
         return REPLICA_E_ABSENT;
+    note_checksum(pass, chunk, checksum);
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_DENIED ? REPLICA_E_IO : rv;
 }
 
@@ -247,7 +241,12 @@ static int run_alone(struct pass *pass)
         pass->gathers && item->head.state == REPLICA_CONTENTS_COMPLETE && !store_is_whole(&item->head);
     pass->epoch = atomic_load(&item->epoch);
     item->is_gathering = true;
+    const uint64_t began_ms = store_trust_now_ms(pass->store);
     rv = pass->gathers ? gather(pass) : verify(pass);
+    if (rv == 0) {
+        store_trust_renew(item, began_ms);
+        store_checksums_commit(pass->store, item);
+    }
     item->is_gathering = false;
     pthread_cond_broadcast(&pass->store->changed);
     return rv;

@@ -50,6 +50,7 @@ static void destroy(struct store *store, struct store_item *item)
     replica_table_remove(&store->items, &item->slot);
     store->loaded_chunks -= ITEM_CHUNKS;
     store_space_set_reserved(store, item, 0);
+    store_trust_detach(store, item);
     store_item_free_pages(store, item);
     free(item);
 }
@@ -60,6 +61,7 @@ void store_item_close_all(struct store *store)
         destroy(store, item);
     replica_table_close(&store->items);
     replica_table_close(&store->lazy_readers);
+    store_trust_close(store);
 }
 
 /* References */
@@ -82,6 +84,7 @@ static int load(struct store *store, const struct replica_content_id *id, struct
     item->is_recorded = head.state != REPLICA_CONTENTS_ABSENT;
     item->is_listed = head.foreign > 0 && id->length > REPLICA_CHUNK_SIZE;
     store->loaded_chunks += ITEM_CHUNKS;
+    store_trust_attach(store, item);
     *ret_item = item;
     return 0;
 }
@@ -154,13 +157,15 @@ int store_item_add_page(struct store *store, struct store_item *item, uint32_t i
                         const struct replica_hash *ids, struct store_page **ret_page)
 {
     const uint32_t n = replica_merkle_page_chunks(item->id.length, index);
-    struct store_page *page = calloc(1, sizeof *page + n * (sizeof page->places[0] + sizeof *ids));
+    struct store_page *page =
+        calloc(1, sizeof *page + n * (sizeof page->places[0] + sizeof *page->checksums + sizeof *ids));
     assert(item->pages[index] == NULL);
     if (page == NULL)
         return REPLICA_E_NOMEM;
     page->index = index;
     page->n = n;
-    page->ids = (struct replica_hash *)&page->places[n];
+    page->checksums = (uint64_t *)&page->places[n];
+    page->ids = (struct replica_hash *)&page->checksums[n];
     memcpy(page->ids, ids, n * sizeof *ids);
     store->loaded_chunks += n;
     *ret_page = item->pages[index] = page;
@@ -180,6 +185,8 @@ static int load_page(struct store *store, struct store_item *item, uint32_t inde
                                  &page);
     if (rv == 0)
         rv = store_record_read_places(store, &item->id, index, page->places);
+    if (rv == 0)
+        store_checksums_load(store, item, page);
     if (rv == REPLICA_E_ABSENT && (page != NULL || item->head.known == item->id.length))
         rv = store_record_missing_error(store);
     if (rv != 0)

@@ -53,6 +53,7 @@ int store_map_learn_page(struct store *store, struct store_item *item, uint32_t 
     for (uint32_t i = 0; i < page->n; i++)
         if (contents_tree_is_hole(&item->id, store_chunk(page, i), &ids[i])) {
             page->places[i].flags = STORE_HOLE;
+            store_trust_grant(store, item, store_chunk(page, i));
             holes += chunk_size(item, page, i);
         }
     page->is_changed = true;
@@ -87,6 +88,14 @@ void store_map_set(struct store_item *item, struct store_page *page, uint32_t i,
         item->head.stored += n;
     if (place.file != 0 && place.file != item->head.own)
         item->head.foreign += n;
+}
+
+void store_map_set_checked(struct store *store, struct store_item *item, struct store_page *page, uint32_t i,
+                           struct store_place place, uint64_t checksum)
+{
+    store_map_set(item, page, i, place);
+    store_checksums_set(item, page, i, checksum);
+    store_trust_grant(store, item, store_chunk(page, i));
 }
 
 int store_map_finish(struct store *store, struct store_item *item, int code)
@@ -162,6 +171,7 @@ int store_map_share(struct store *store, struct store_item *item, struct store_p
             break;
         previous = place->file;
         store_map_set(item, page, i, (struct store_place){place->file, 0, place->flags & STORE_UNSYNCED});
+        store_checksums_set(item, page, i, store_checksums_get(source, from, i));
         item->head.has_checksum = false;
         if (place->flags & STORE_UNSYNCED)
             store_record_mark(store, item, true);
@@ -272,6 +282,7 @@ static void clear_place(struct store_item *item, struct store_page *page, uint32
     item->head.has_checksum = false;
     page->places[i] = (struct store_place){0};
     page->is_changed = true;
+    store_trust_revoke(item, store_chunk(page, i));
 }
 
 static void release_runs(struct store *store, const struct store_item *item, const struct store_page *page,

@@ -1,5 +1,5 @@
-/* Reading. A chunk is compared with its id when it is first read after its page was loaded, or at every read if the caller
- * asks for that. Only a whole content whose file is untouched is read without any check. */
+/* Reading. A chunk that is not trusted (store_trust.h) is read whole, and checked by its checksum or else by its id. If the caller asks
+ * for that, every read compares the chunk with its id. */
 #include "data/store/store.h"
 
 #include "replica/contents_origin.h"
@@ -22,55 +22,79 @@ uint64_t replica_chunk_checksum(uint32_t index, const void *data, size_t n)
     return replica_is_zero(data, n) ? 0 : XXH3_64bits_withSeed(data, n, index);
 }
 
-/* Without the lock */
-
-/* Bytes that the disk cannot read count as damaged, because another node's copy can replace them. */
-static int read_place(struct store *store, const struct store_place *place, uint64_t offset, void *data,
-                      size_t n)
-{
-    struct replica_disk *disk = store->disk;
-    int handle, rv = store_file_open(store, place->file, REPLICA_DISK_READ, &handle);
-    if (rv != 0)
-        return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv == REPLICA_E_DENIED ? REPLICA_E_IO : rv;
-    rv = disk->ops->read(disk, handle, data, n, place->offset + offset);
-    disk->ops->close(disk, handle);
-    return rv == REPLICA_E_IO ? REPLICA_E_CORRUPT : rv;
-}
-
-int store_read_verified(struct store *store, const struct store_place *place, uint32_t chunk,
-                        const struct replica_hash *id, uint8_t *data, size_t n)
-{
-    int rv = REPLICA_E_CORRUPT;
-    for (int attempt = 0; attempt < ATTEMPTS && rv == REPLICA_E_CORRUPT; attempt++) {
-        struct replica_hash found;
-        rv = read_place(store, place, chunk * REPLICA_CHUNK_SIZE, data, n);
-        if (rv != 0)
-            continue;
-        replica_merkle_chunk(data, n, &found);
-        rv = memcmp(&found, id, sizeof found) == 0 ? 0 : REPLICA_E_CORRUPT;
-    }
-    return rv;
-}
-
 /* A part of one chunk, and what is needed to read it without the lock. */
 struct part {
     uint32_t chunk, size;
     size_t skip, n;
     uint8_t *data;
+    bool verifies; /* Only a comparison with the id will do. */
+    int handle;    /* of the own file; -1: the file is opened for each read */
+    uint64_t handle_epoch;
     struct store_place place;
     struct replica_hash id;
-    uint64_t checksum; /* of a content of one chunk, which it verifies faster than the id; 0: none */
+    uint64_t checksum; /* 0: unknown */
 };
 
-static int read_checked(struct store *store, const struct part *part)
+/* Without the lock */
+
+/* Bytes that the disk cannot read count as damaged, because another node's copy can replace them. */
+static int read_place(struct store *store, const struct part *part, size_t skip, void *data, size_t n)
+{
+    struct replica_disk *disk = store->disk;
+    const uint64_t offset = part->place.offset + part->chunk * REPLICA_CHUNK_SIZE + skip;
+    int handle = part->handle;
+
+    int rv = handle >= 0 ? 0 : store_file_open(store, part->place.file, REPLICA_DISK_READ, &handle);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv == REPLICA_E_DENIED ? REPLICA_E_IO : rv;
+
+    rv = disk->ops->read(disk, handle, data, n, offset);
+    if (part->handle < 0)
+        disk->ops->close(disk, handle);
+    return rv == REPLICA_E_IO ? REPLICA_E_CORRUPT : rv;
+}
+
+static int read_by_id(struct store *store, const struct part *part, uint8_t *whole)
+{
+    int rv = REPLICA_E_CORRUPT;
+    for (int attempt = 0; attempt < ATTEMPTS && rv == REPLICA_E_CORRUPT; attempt++) {
+        struct replica_hash found;
+        rv = read_place(store, part, 0, whole, part->size);
+        if (rv != 0)
+            continue;
+        replica_merkle_chunk(whole, part->size, &found);
+        rv = memcmp(&found, &part->id, sizeof found) == 0 ? 0 : REPLICA_E_CORRUPT;
+    }
+    return rv;
+}
+
+int store_read_verified(struct store *store, const struct store_place *place, uint32_t chunk,
+                        const struct replica_hash *id, uint8_t *data, size_t n)
+{
+    const struct part part = {.chunk = chunk, .size = (uint32_t)n, .handle = -1, .place = *place, .id = *id};
+    return read_by_id(store, &part, data);
+}
+
+/* A checksum can only confirm a chunk. The id decides whether it is damaged, and the part has the right checksum afterwards. */
+static int read_by_checksum(struct store *store, struct part *part, uint8_t *whole)
+{
+    if (part->checksum != 0 && read_place(store, part, 0, whole, part->size) == 0 &&
+        replica_chunk_checksum(part->chunk, whole, part->size) == part->checksum)
+        return 0;
+
+    const int rv = read_by_id(store, part, whole);
+    if (rv == 0)
+        part->checksum = replica_chunk_checksum(part->chunk, whole, part->size);
+    return rv;
+}
+
+static int read_checked(struct store *store, struct part *part)
 {
     uint8_t *whole = part->n == part->size ? part->data : malloc(part->size);
-    int rv = 0;
     if (whole == NULL)
         return REPLICA_E_NOMEM;
-    if (part->checksum == 0 || read_place(store, &part->place, 0, whole, part->size) != 0 ||
-        replica_chunk_checksum(0, whole, part->size) != part->checksum)
-        rv = store_read_verified(store, &part->place, part->chunk, &part->id, whole, part->size);
+
+    const int rv = part->verifies ? read_by_id(store, part, whole) : read_by_checksum(store, part, whole);
     if (whole != part->data) {
         if (rv == 0)
             memcpy(part->data, whole + part->skip, part->n);
@@ -79,9 +103,53 @@ static int read_checked(struct store *store, const struct part *part)
     return rv;
 }
 
+/* Errors: CORRUPT (the range of the file has other bytes than zeros), NOMEM. */
+static int expect_zeros(struct store *store, uint64_t file, uint64_t offset, size_t n)
+{
+    struct replica_disk *disk = store->disk;
+    int handle, rv = 0;
+
+    /* Whoever opens the file for a descriptor notices that it is gone. */
+    if (store_file_open(store, file, REPLICA_DISK_READ, &handle) != 0)
+        return 0;
+
+    if (disk->ops->has_data(disk, handle, offset, n)) {
+        uint8_t *bytes = malloc(n);
+        if (bytes == NULL)
+            rv = REPLICA_E_NOMEM;
+        else if (disk->ops->read(disk, handle, bytes, n, offset) != 0 || !replica_is_zero(bytes, n))
+            rv = REPLICA_E_CORRUPT;
+        free(bytes);
+    }
+
+    disk->ops->close(disk, handle);
+    return rv;
+}
+
 /* With the lock, which is released while bytes are read */
 
-static int locate(struct store *store, struct store_item *item, bool verifies, struct part *part)
+int store_read_check_hole(struct store *store, struct store_item *item, uint32_t chunk)
+{
+    const struct store_place own = {.file = item->head.own};
+    const size_t n = replica_merkle_chunk_size(item->id.length, chunk);
+
+    if (own.file == 0)
+        return 0;
+
+    pthread_mutex_unlock(&store->lock);
+    const int rv = expect_zeros(store, own.file, chunk * REPLICA_CHUNK_SIZE, n);
+    pthread_mutex_lock(&store->lock);
+
+    /* The content has given up the file meanwhile, so its state does not matter. */
+    if (item->head.own != own.file)
+        return 0;
+
+    if (rv == 0)
+        store_trust_grant(store, item, chunk);
+    return rv == REPLICA_E_CORRUPT ? store_damage_set_aside(store, item, own) : rv;
+}
+
+static int locate(struct store *store, struct store_item *item, struct part *part)
 {
     const uint32_t i = part->chunk % REPLICA_PAGE_CHUNKS;
     struct store_page *page;
@@ -93,63 +161,107 @@ static int locate(struct store *store, struct store_item *item, bool verifies, s
 
     part->place = page->places[i];
     part->id = page->ids[i];
-    part->checksum = !verifies && item->id.length <= REPLICA_CHUNK_SIZE && item->head.has_checksum
-                         ? item->head.checksum
-                         : 0;
+    part->checksum = store_checksums_get(item, page, i);
+
+    /* The chunk may have moved to another file. */
+    if (part->handle_epoch != atomic_load(&item->epoch))
+        part->handle = -1;
     return 0;
 }
 
-static int read_part(struct store *store, struct store_item *item, bool verifies, struct part *part)
+/* This read does not need the file. But a descriptor would show what the file has there, and a content that was read through should be
+ * ready for one. */
+static int read_hole(struct store *store, struct store_item *item, const struct part *part)
+{
+    memset(part->data, 0, part->n);
+
+    if (!store_is_whole(&item->head) || store_trust_has(store, item, part->chunk))
+        return 0;
+    return store_read_check_hole(store, item, part->chunk);
+}
+
+static void note_checked(struct store *store, struct store_item *item, const struct part *part)
+{
+    struct store_page *page = item->pages[part->chunk / REPLICA_PAGE_CHUNKS];
+
+    store_trust_grant(store, item, part->chunk);
+    if (page != NULL) /* It may have been freed while the lock was released. */
+        store_checksums_set(item, page, part->chunk % REPLICA_PAGE_CHUNKS, part->checksum);
+}
+
+static int read_part(struct store *store, struct store_item *item, struct part *part)
 {
     const uint64_t epoch = atomic_load(&item->epoch);
-    struct store_page *page;
-    bool checks;
-    int rv = locate(store, item, verifies, part);
+
+    int rv = locate(store, item, part);
     if (rv == REPLICA_E_ABSENT)
         return store_buffer_read(store, item, part->chunk, part->skip, part->data, part->n);
     if (rv != 0)
         return rv;
-    if (part->place.file == 0) {
-        memset(part->data, 0, part->n);
-        return 0;
-    }
-    checks = verifies || !(part->place.flags & STORE_VERIFIED);
+    if (part->place.file == 0)
+        return read_hole(store, item, part);
+
+    const bool checks = part->verifies || !store_trust_has(store, item, part->chunk);
     pthread_mutex_unlock(&store->lock);
     if (!checks)
-        rv = read_place(store, &part->place, part->chunk * REPLICA_CHUNK_SIZE + part->skip, part->data,
-                        part->n);
+        rv = read_place(store, part, part->skip, part->data, part->n);
     if (checks || rv == REPLICA_E_CORRUPT) /* One failed read is not damage yet. */
         rv = read_checked(store, part);
     pthread_mutex_lock(&store->lock);
+
     if (atomic_load(&item->epoch) != epoch) /* The bytes may have been punched meanwhile. */
         return rv == 0 && checks ? 0 : TRY_AGAIN;
-    page = item->pages[part->chunk / REPLICA_PAGE_CHUNKS];
-    if (rv == 0 && page != NULL)
-        page->places[part->chunk % REPLICA_PAGE_CHUNKS].flags |= STORE_VERIFIED;
-    return rv == REPLICA_E_CORRUPT ? store_damage_set_aside(store, item, part->place) : rv;
+
+    if (rv == REPLICA_E_CORRUPT) {
+        store_trust_revoke(item, part->chunk); /* A FILLED content is not set aside yet. */
+        return store_damage_set_aside(store, item, part->place);
+    }
+    if (rv == 0 && checks)
+        note_checked(store, item, part);
+    return rv;
+}
+
+/* part: its data, and the way to read it. */
+static int read_parts(struct store *store, struct store_item *item, struct part *part, uint64_t offset,
+                      size_t n)
+{
+    assert(offset + n <= item->id.length);
+
+    while (n > 0) {
+        int rv;
+
+        part->chunk = (uint32_t)(offset / REPLICA_CHUNK_SIZE);
+        part->skip = (size_t)(offset % REPLICA_CHUNK_SIZE);
+        part->size = replica_merkle_chunk_size(item->id.length, part->chunk);
+        part->n = part->size - part->skip < n ? part->size - part->skip : n;
+
+        do
+            rv = read_part(store, item, part);
+        while (rv == TRY_AGAIN);
+        if (rv != 0)
+            return rv;
+
+        part->data += part->n;
+        offset += part->n;
+        n -= part->n;
+    }
+    return 0;
 }
 
 int store_read_range(struct store *store, struct store_item *item, uint64_t offset, uint8_t *data, size_t n,
                      bool verifies)
 {
-    assert(offset + n <= item->id.length);
-    while (n > 0) {
-        struct part part = {.chunk = (uint32_t)(offset / REPLICA_CHUNK_SIZE),
-                            .skip = (size_t)(offset % REPLICA_CHUNK_SIZE),
-                            .data = data};
-        int rv;
-        part.size = replica_merkle_chunk_size(item->id.length, part.chunk);
-        part.n = part.size - part.skip < n ? part.size - part.skip : n;
-        do
-            rv = read_part(store, item, verifies, &part);
-        while (rv == TRY_AGAIN);
-        if (rv != 0)
-            return rv;
-        data += part.n;
-        offset += part.n;
-        n -= part.n;
-    }
-    return 0;
+    return read_parts(store, item, &(struct part){.data = data, .verifies = verifies, .handle = -1}, offset,
+                      n);
+}
+
+int store_read_through(struct store *store, struct store_item *item, int handle, uint64_t epoch,
+                       uint64_t offset, uint8_t *data, size_t n)
+{
+    assert(handle >= 0);
+
+    return read_parts(store, item, &(struct part){.data = data, .handle = handle, .handle_epoch = epoch},
+                      offset, n);
 }
 
 int store_read(struct replica_contents *contents, const struct replica_content_id *id, uint64_t offset,

@@ -437,6 +437,7 @@ int store_record_save(struct store *store, struct store_item *item)
     for (uint32_t i = 0; i < replica_merkle_pages(item->id.length); i++)
         if (i == 0 || (item->pages[i] != NULL && item->pages[i]->is_changed))
             save_page(store, item, i);
+    store_checksums_save(store, item);
     store_provenance_save(store, item);
     set_flag(store, item, STORE_TAG_SCATTERED, &item->is_listed,
              item->head.foreign > 0 && item->id.length > REPLICA_CHUNK_SIZE);
@@ -463,6 +464,7 @@ void store_record_delete(struct store *store, struct store_item *item)
     store_record_put_ids(store, &item->id, (struct replica_piece){REPLICA_PIECE_ROOT, 0}, NULL);
     if (item->id.length > REPLICA_CHUNK_SIZE)
         replica_sketch_save(&store->batch, &item->id, NULL);
+    store_checksums_delete(store, item);
     store_provenance_delete(store, item);
     set_flag(store, item, STORE_TAG_SCATTERED, &item->is_listed, false);
     store_record_mark(store, item, false);

@@ -227,8 +227,10 @@ static int find_unrecorded(struct store *store, struct store_item *item, struct 
             continue;
         rv = check_chunk(store, item, page, i, &own, recovery);
         if (rv == 0) {
+            const uint64_t checksum = replica_chunk_checksum(chunk, recovery->data, n);
             store_map_set(item, page, i, own);
-            item->head.checksum += replica_chunk_checksum(chunk, recovery->data, n);
+            store_checksums_set(item, page, i, checksum);
+            item->head.checksum += checksum;
             item->unsaved += n;
             store->unsaved += n;
         }

@@ -74,7 +74,7 @@ static int fill_packed(struct store *store, struct store_item *item, struct stor
         return rv;
     if (place.file != 0)
         store->pack_size += item->id.length;
-    store_map_set(item, page, 0, place);
+    store_map_set_checked(store, item, page, 0, place, checksum);
     item->head.has_checksum = true;
     item->head.checksum = checksum;
     return store_map_finish(store, item, 0);
@@ -85,7 +85,7 @@ static int put_in_pack(struct store *store, struct store_item *item, const void 
                        bool is_paced)
 {
     const size_t n = (size_t)item->id.length;
-    struct store_place place = {.flags = STORE_PACKED | STORE_UNSYNCED | STORE_VERIFIED};
+    struct store_place place = {.flags = STORE_PACKED | STORE_UNSYNCED};
     int rv;
     if (item->head.state >= REPLICA_CONTENTS_FILLED)
         return 0;
@@ -258,10 +258,10 @@ static int write_own(struct store *store, struct store_item *item, struct store_
         return handle_write_error(store, item, rv);
     if (is_paced)
         store_behind_note_dirty(store, file, chunk);
-    store_map_set(item, page, i,
-                  (struct store_place){.file = file, .flags = STORE_UNSYNCED | STORE_VERIFIED});
+    store_map_set_checked(store, item, page, i, (struct store_place){.file = file, .flags = STORE_UNSYNCED},
+                          checksum);
     if (is_paced && REPLICA_MUTANT(WRITE_BACK_IS_DURABLE))
-        page->places[i].flags = STORE_VERIFIED;
+        page->places[i].flags = 0;
     item->head.checksum += checksum;
     item->unsaved += n;
     store->unsaved += n;

@@ -183,12 +183,13 @@ static int trim_file(struct store *store, struct store_item *item, struct stream
 
 static void map_span(struct store *store, struct store_item *item, const struct stream_span *span)
 {
-    const struct store_place own = {.file = item->head.own, .flags = STORE_UNSYNCED | STORE_VERIFIED};
+    const struct store_place own = {.file = item->head.own, .flags = STORE_UNSYNCED};
     for (uint32_t i = 0; i < span->n; i++) {
         struct store_page *page = find_taker(store, item, span, i);
         if (page == NULL)
             continue;
-        store_map_set(item, page, (span->first + i) % REPLICA_PAGE_CHUNKS, own);
+        store_map_set_checked(store, item, page, (span->first + i) % REPLICA_PAGE_CHUNKS, own,
+                              span->chunks[i].checksum);
         item->head.checksum += span->chunks[i].checksum;
         item->unsaved += REPLICA_CHUNK_SIZE;
         store->unsaved += REPLICA_CHUNK_SIZE;

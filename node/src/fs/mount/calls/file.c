@@ -333,6 +333,11 @@ void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t 
 {
     struct node_mount *mount = fuse_req_userdata(req);
     const int32_t copy = passthrough_open(mount, inode, id);
+    if (copy < 0) {
+        info->keep_cache = 1; /* This open has not promised to drop any pages. */
+        reply_open(req, inode, info, 0, copy);
+        return;
+    }
     info->keep_cache = id == inode->number && has_current_pages(mount, inode, info->fh);
     info->noflush = mount->options.read_only && !mount->options.shared;
     info->direct_io = mount_direct_suits(mount, inode, info);

@@ -5,6 +5,7 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/shards.h"
 #include "fs/mount/kernel/interrupt.h"
+#include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/kernel/session.h"
 #include "gossip/planner.h"
 
@@ -22,6 +23,12 @@ bool mount_weights_is_model(struct node_mount *mount, struct mount_inode *inode)
     return gossip_planner_is_model(path);
 }
 
+/* The load of such a file brings it into the page cache of the node's copy, from the network or for a check. */
+static bool is_cold(struct node_file *file)
+{
+    return !node_file_source_is_local(file) || node_file_source_unchecked(file) > 0;
+}
+
 /* Each mmap of a direct descriptor drops the inode's pages (fuse_file_mmap in fs/fuse/file.c), so only a sole open gets one.
  * A direct read waits for its request, so the node must be able to tell a fatal signal from a harmless one. */
 bool mount_weights_bypass_cache(fuse_req_t req, struct mount_inode *inode)
@@ -33,7 +40,7 @@ bool mount_weights_bypass_cache(fuse_req_t req, struct mount_inode *inode)
     const bool may_bypass = mount_found_is_large(&inode->found) && inode->opens == 1 &&
                             wire_offers(&mount->saved.init.body, WIRE_DIRECT_IO_ALLOW_MMAP);
     pthread_mutex_unlock(&mount->inodes.lock);
-    return may_bypass && !node_file_source_is_local(inode->file) && mount_weights_is_model(mount, inode) &&
+    return may_bypass && is_cold(inode->file) && mount_weights_is_model(mount, inode) &&
            mount_interrupt_sees_signals(req);
 }
 
@@ -85,30 +92,44 @@ static bool is_abandoned(void *context)
     return atomic_load(&open->mount->is_closed) || mount_interrupt_poll(&open->interrupt, open->req);
 }
 
+static bool wants_preload(struct node_mount *mount, const struct mount_inode *inode)
+{
+    if (!mount->options.preloads)
+        return false;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool wants = mount_found_is_large(&inode->found) && inode->copy == 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return wants;
+}
+
 bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t id,
                            const struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    if (!mount->options.preloads)
+    const bool is_required = passthrough_awaits_check(mount, inode, id);
+    if (!is_required && !wants_preload(mount, inode))
         return false;
-    pthread_mutex_lock(&mount->inodes.lock);
-    const bool waits = mount_found_is_large(&inode->found) && inode->copy == 0;
-    pthread_mutex_unlock(&mount->inodes.lock);
-    struct waiting_open *open = waits ? malloc(sizeof *open) : NULL;
+
+    struct waiting_open *open = malloc(sizeof *open);
     if (open == NULL)
         return false;
-    *open = (struct waiting_open){.job = {.run = run_reply, .done = free_open},
-                                  .preloading = {.file = inode->file,
-                                                 .shards = mount_shards_find(mount, inode),
-                                                 .needs_descriptor = atomic_load(&mount->passes),
-                                                 .done = on_preloaded,
-                                                 .is_abandoned = is_abandoned,
-                                                 .context = open},
-                                  .mount = mount,
-                                  .inode = inode,
-                                  .req = req,
-                                  .id = id,
-                                  .info = *info};
+    *open =
+        (struct waiting_open){.job = {.run = run_reply, .done = free_open},
+                              .preloading = {.file = inode->file,
+                                             .needs_descriptor = is_required || atomic_load(&mount->passes),
+                                             .is_required = is_required,
+                                             .done = on_preloaded,
+                                             .is_abandoned = is_abandoned,
+                                             .context = open},
+                              .mount = mount,
+                              .inode = inode,
+                              .req = req,
+                              .id = id,
+                              .info = *info};
+    if (!is_required)
+        open->preloading.shards = mount_shards_find(mount, inode);
+
     mounts_keep(mount);
     node_file_preload(&open->preloading);
     return true;

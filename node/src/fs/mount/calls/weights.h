@@ -1,6 +1,7 @@
-/* weights: how a read-only mount opens a large file that is not local yet, so that its data is cached only once.
+/* weights: how a read-only mount opens a large file that is not local or not checked yet, so that its data is cached only once.
  *
- * With the option `preload`, the open waits until the file is local, and can then have passthrough. Otherwise the reads of a
+ * With the option `preload`, the open waits until the file is local and checked, and can then have passthrough. So does
+ * an open that cannot avoid passthrough (passthrough_awaits_check). Otherwise the reads of a
  * model file bypass the mount's page cache. All functions take an inode that has a handle for the open. */
 #ifndef NODE_MOUNT_WEIGHTS_H
 #define NODE_MOUNT_WEIGHTS_H

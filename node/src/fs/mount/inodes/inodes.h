@@ -195,14 +195,15 @@ struct mount_inode {
     } paged;
     _Atomic bool was_filled; /* mount_pages_fill has been called. */
     uint8_t cached_ids;      /* a bit for each node id that is open without passthrough */
+    bool has_place;          /* open_drafts.h */
     _Atomic unsigned drops;  /* of its pages, that are due or under way (pages.c) */
     unsigned writebacks;     /* that are under way (shared_pages.h) */
     int32_t copy; /* that the kernel reads then (passthrough.h); 0: the file comes through the node */
-    struct mount_direct *direct;        /* while it has direct writers (direct.h) */
-    uint64_t opens, writers;            /* writers: those that may write to it */
-    struct mount_inode_save save;       /* how they do that */
-    bool has_place;                     /* open_drafts.h */
-    pid_t opener;                       /* the thread that took the place */
+    struct mount_direct *direct;  /* while it has direct writers (direct.h) */
+    uint64_t opens, writers;      /* writers: those that may write to it */
+    struct mount_inode_save save; /* how they do that */
+    pid_t opener;                 /* the thread that took the place */
+    uint32_t pages_expiry_s;      /* when the first check of a cached page expires; 0: unknown (repair.h) */
     struct replica_link among_writable; /* of those that have any */
 };
 _Static_assert(sizeof(struct mount_inode) <= INODES_MEMORY_MAX, "inodes_memory can allocate an inode");

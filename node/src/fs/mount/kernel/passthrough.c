@@ -3,6 +3,7 @@
 
 #include "fs/files/file_source.h"
 #include "fs/mount/calls/handles.h"
+#include "fs/mount/kernel/repair.h"
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
 #include "replica/contents_store.h"
@@ -53,6 +54,7 @@ static int32_t register_file(struct node_mount *mount, struct node_file *file)
 {
     int32_t copy;
     int fd;
+    node_file_source_check_briefly(file);
     if (node_file_read_fd(file, &fd) != 0)
         return 0;
     copy = register_copy(fuse_session_fd(mount->session), fd);
@@ -67,20 +69,70 @@ bool passthrough_has_alias(const struct node_mount *mount, const struct mount_in
     return mount_found_is_large(&inode->found) && is_eligible(&mount->options, true);
 }
 
+static uint8_t bit_of(const struct mount_inode *inode, uint64_t id)
+{
+    return id == inode->number ? MOUNT_ID_FIRST : MOUNT_ID_ALIAS;
+}
+
+/* Lock held. The bit of the id that is open with passthrough, or 0. */
+static uint8_t passing_id(const struct mount_inode *inode)
+{
+    if (inode->copy == 0)
+        return 0;
+    return inode->cached_ids & MOUNT_ID_FIRST ? MOUNT_ID_ALIAS : MOUNT_ID_FIRST;
+}
+
 uint64_t passthrough_choose_id(struct node_mount *mount, struct mount_inode *inode)
 {
     struct node_file *file = NULL;
+
     if (!atomic_load(&mount->passes))
         return inode->number;
+
     pthread_mutex_lock(&mount->inodes.lock);
-    if (passthrough_has_alias(mount, inode) && inode->cached_ids == MOUNT_ID_FIRST && inode->file != NULL) {
+    const bool first_passes = passing_id(inode) == MOUNT_ID_FIRST;
+    if (passthrough_has_alias(mount, inode) && (first_passes || inode->cached_ids == MOUNT_ID_FIRST) &&
+        inode->file != NULL) {
         file = inode->file;
         node_files_keep(file);
     }
     pthread_mutex_unlock(&mount->inodes.lock);
-    const bool is_whole = file != NULL && node_file_source_is_whole(file);
+    if (file == NULL)
+        return inode->number;
+
+    /* A long check must not delay the open, so such a file is read through the node, by the id that allows that. */
+    const bool is_checked = node_file_source_unchecked(file) <= NODE_FILE_BRIEF_CHECK_MAX;
+    const bool wants_alias = first_passes ? !is_checked : is_checked && node_file_source_is_whole(file);
     node_files_release(&file);
-    return is_whole ? mount_inodes_alias(inode->number) : inode->number;
+    return wants_alias ? mount_inodes_alias(inode->number) : inode->number;
+}
+
+static bool must_pass(struct node_mount *mount, const struct mount_inode *inode, uint64_t id)
+{
+    if (!mount->options.read_only)
+        return false;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool passes = passing_id(inode) == bit_of(inode, id);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return passes;
+}
+
+bool passthrough_awaits_check(struct node_mount *mount, struct mount_inode *inode, uint64_t id)
+{
+    return must_pass(mount, inode, id) && node_file_source_unchecked(inode->file) > 0;
+}
+
+/* The repair of a damaged file gives the node a new copy, but the inode keeps the old one (repair.h). */
+static bool has_unfit_backing(struct node_mount *mount, struct mount_inode *inode)
+{
+    if (node_file_source_unchecked(inode->file) > 0 || node_file_source_is_damaged(inode->file))
+        return true;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool is_damaged = mount_repair_has_damaged_backing(inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_damaged;
 }
 
 /* Lock held. */
@@ -94,22 +146,31 @@ static bool needs_copy(const struct node_mount *mount, const struct mount_inode 
 /* A copy is not used if damage was found during its registration, because repair.c would miss it. */
 int32_t passthrough_open(struct node_mount *mount, struct mount_inode *inode, uint64_t id)
 {
-    const uint8_t id_bit = id == inode->number ? MOUNT_ID_FIRST : MOUNT_ID_ALIAS;
+    const uint8_t id_bit = bit_of(inode, id);
     const uint64_t damages = atomic_load(&mount->inodes.damages);
     int32_t unused = 0;
+
+    if (must_pass(mount, inode, id) && has_unfit_backing(mount, inode))
+        return REPLICA_E_STALE;
+
     pthread_mutex_lock(&mount->inodes.lock);
     if (needs_copy(mount, inode, id_bit)) {
         pthread_mutex_unlock(&mount->inodes.lock);
         unused = register_file(mount, inode->file);
         pthread_mutex_lock(&mount->inodes.lock);
     }
-    if (needs_copy(mount, inode, id_bit) && damages == atomic_load(&mount->inodes.damages)) {
+    if (unused != 0 && needs_copy(mount, inode, id_bit) && damages == atomic_load(&mount->inodes.damages)) {
         inode->copy = unused;
         unused = 0;
+
+        /* The first id stays free for opens that come after the check has expired. */
+        if (id_bit == MOUNT_ID_ALIAS)
+            inode->cached_ids |= MOUNT_ID_FIRST;
     }
-    if (inode->copy == 0)
+
+    const int32_t copy = passing_id(inode) == id_bit ? inode->copy : 0;
+    if (copy == 0)
         inode->cached_ids |= id_bit;
-    const int32_t copy = inode->cached_ids & id_bit ? 0 : inode->copy;
     if (copy != 0 || passthrough_has_alias(mount, inode))
         mount_handles_save_modes(mount, inode);
     pthread_mutex_unlock(&mount->inodes.lock);

@@ -2,14 +2,15 @@
  * local file, are cached once, and stay readable after the node has died.
  *
  * This needs Linux 6.9, and root or remora-mountd. The file must be complete, because holes would read as zeros, and must not
- * share its data file with others.
+ * share its data file with others. The node does not see the reads, so all chunks must have been checked recently
+ * (replica/contents_reader.h). Until then, opens read through the node, which checks each chunk at its first read.
  *
  * The kernel refuses passthrough for one of its inodes while a descriptor uses that inode's page cache, and the reverse
  * (fs/fuse/iomode.c). A large file therefore has a second node id, its *alias*, for which the kernel makes a second inode with
- * the same st_ino. Lookups return the alias while the file is complete and its first id is open without passthrough, so the
+ * the same st_ino. Lookups return the alias while the first id is open in the other mode than a new open should get, so the
  * kernel may not cache the names of large files. In the node both ids are one inode, with the same names, locks and lease.
  *
- * Invariant: all opens of one id get the same mode, until the inode's last descriptor is closed. Any thread. */
+ * Invariant: until the inode's last descriptor is closed, all opens of one id get the same mode, and only one id has passthrough. Any thread. */
 #ifndef NODE_MOUNT_PASSTHROUGH_H
 #define NODE_MOUNT_PASSTHROUGH_H
 
@@ -24,8 +25,12 @@ bool passthrough_has_alias(const struct node_mount *mount, const struct mount_in
 /* The node id that a lookup of the inode returns. */
 uint64_t passthrough_choose_id(struct node_mount *mount, struct mount_inode *inode);
 
+/* Whether an open of that id cannot avoid passthrough, although the file's check has expired. It has to wait for a new check. */
+bool passthrough_awaits_check(struct node_mount *mount, struct mount_inode *inode, uint64_t id);
+
 /* Chooses the mode of a new handle of that node id. Returns its backing id, which the inode owns, or 0 if the handle reads
- * through the node. This may wait for the mount helper. */
+ * through the node. This may wait for the mount helper, and for a short check. Errors: STALE (the id has a backing file that is
+ * damaged or unchecked, so the kernel has to look the name up again). */
 int32_t passthrough_open(struct node_mount *mount, struct mount_inode *inode, uint64_t id);
 void passthrough_close(struct node_mount *mount, int32_t copy); /* 0: nothing */
 

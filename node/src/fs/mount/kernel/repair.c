@@ -19,10 +19,28 @@ static bool may_be_evicted(const struct mount_inode *inode, const struct replica
     return inode->paged.evictions == UINT64_MAX || copy->evicted > inode->paged.evictions;
 }
 
+/* Pages were read on the strength of a check, and must not outlast it. */
+static void expire_pages(struct mount_inode *inode, const struct replica_contents_copy *copy)
+{
+    const uint32_t expiry_s = (uint32_t)(copy->trusted_until_ms / 1000);
+    const bool is_first = inode->pages_expiry_s == 0;
+    const bool has_expired = !is_first && copy->now_ms / 1000 >= inode->pages_expiry_s;
+
+    if (has_expired)
+        inode->pages = PAGES_OLD;
+
+    /* Pages that stay keep their expiry, although the copy may have been checked again. */
+    if (is_first || has_expired || expiry_s < inode->pages_expiry_s)
+        inode->pages_expiry_s = expiry_s;
+}
+
 void mount_repair_check_copy(struct mount_inode *inode, const struct replica_contents_copy *copy)
 {
-    if (inode->copy == 0 && copy->is_unverified && may_be_evicted(inode, copy))
-        inode->pages = PAGES_OLD;
+    if (inode->copy == 0 && copy->is_unverified) {
+        expire_pages(inode, copy);
+        if (may_be_evicted(inode, copy))
+            inode->pages = PAGES_OLD;
+    }
     inode->paged.bytes = (uint32_t)inode->found.bytes;
     inode->paged.stamp = (uint32_t)copy->stamp;
     inode->paged.evictions = copy->evictions;

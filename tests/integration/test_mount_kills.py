@@ -1,5 +1,6 @@
 """A writer that is killed during a save does not destroy the last checkpoint, and a save is never published in part."""
 import contextlib
+import itertools
 import os
 import pathlib
 import signal
@@ -8,6 +9,7 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from collections.abc import Sequence
 
 import remora
 from mounting import FUSE
@@ -290,10 +292,17 @@ os.kill(os.getpid(), 9)
         self.assertEqual(self.published("model"), GOOD)
 
 
+# Scripts that begin to save a file in the directory $0. The first then gets a signal; the second stays in the background.
+KILLED_SAVE = """sh -c 'exec >"$0/{}"; printf "\\0half"; kill -{} $$' "$0\""""
+STALLED_SAVE = """(sh -c 'exec 3>&1 >"$0/{}" 2>&-; printf "\\0half"; exec sleep 600 3>&-' "$0" &) | cat"""
+
+
 class Run(Saving):
-    def run_script(self, mode: str, script: str) -> subprocess.CompletedProcess:
+    def run_script(self, mode: str, script: str, prefix: Sequence[str] = ()) -> subprocess.CompletedProcess:
         place = f"{self.top}-run"
-        return self.node.cli("run", "-v", f"v:{place}:{mode}", "--", "sh", "-c", script, place, check=None)
+        run = remora.REMORA, "run", "-v", f"v:{place}:{mode}", "--", "sh", "-c", script, place
+        environment = os.environ | {"REMORA_SOCKET": self.node.socket, "LSAN_OPTIONS": "detect_leaks=0"}  # The leak check needs ptrace.
+        return subprocess.run([*prefix, *run], env=environment, capture_output=True, timeout=120 * remora.SLOW, check=False)
 
     def test_a_killed_job_keeps_its_checkpoint_and_says_where_the_rest_is(self) -> None:
         for mode in "commit=auto", "shared":
@@ -305,21 +314,20 @@ class Run(Saving):
             self.wait_aside(mode, b"\0half")
             self.assertNotIn(b"were moved to", self.run_script(mode, "true").stderr)
 
-    def test_a_job_that_succeeds_publishes_the_file_of_a_killed_program(self) -> None:
-        done = self.run_script("commit=auto", 'sh -c \'exec >"$0/out"; printf "\\0half"; kill -9 $$\' "$0"; true')
-        self.assertEqual((done.returncode, self.published("out")), (0, b"\0half"))
-        self.assertIn(b"out is published as far as it was written", done.stderr)
+    def test_a_job_that_succeeds_publishes_the_new_file_of_a_killed_program(self) -> None:
+        for mode in "commit=success", "commit=auto":
+            done = self.run_script(mode, KILLED_SAVE.format(mode, "TERM") + "; true")
+            self.assertEqual((done.returncode, self.published(mode)), (0, b"\0half"))
+            self.assertIn(f"{mode} is published as far as it was written".encode(), done.stderr)
 
     def test_no_background_commit_sets_it_aside_while_the_run_is_slow_to_commit(self) -> None:
-        place = f"{self.top}-run"
-        script = 'sh -c \'exec >"$0/out"; printf "\\0half"; kill -9 $$\' "$0"; true'
         # Each request of the run comes late, so the node's timer fires between the program's end and the commit.
-        slowly = ["strace", "-o", os.devnull, "-e", "trace=sendmsg", "-e", "inject=sendmsg:delay_enter=600ms"]
-        environment = os.environ | {"REMORA_SOCKET": self.node.socket, "LSAN_OPTIONS": "detect_leaks=0"}  # The leak check needs ptrace.
+        slowly = "strace", "-o", os.devnull, "-e", "trace=sendmsg", "-e", "inject=sendmsg:delay_enter=600ms"
+        without_proc = "unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "-"
 
-        run = [remora.REMORA, "run", "-v", f"v:{place}:commit=auto", "--", "sh", "-c", script, place]
-        subprocess.run([*slowly, *run], env=environment, capture_output=True, check=True)
-        self.assertEqual(self.published("out"), b"\0half")
+        for name, prefix in ("seen", slowly), ("hidden", (*slowly, *without_proc)):
+            done = self.run_script("commit=auto", KILLED_SAVE.format(name, "KILL") + "; true", prefix)
+            self.assertEqual((done.returncode, self.published(name)), (0, b"\0half"), done.stderr)
 
     def test_without_a_quorum_the_changes_are_left_to_the_node(self) -> None:
         place = f"{self.top}-run"
@@ -331,24 +339,37 @@ class Run(Saving):
         self.voter.resume()
         self.wait_published("late", b"whole")
 
-    def test_a_pipeline_does_not_hide_the_crash_of_a_replacement(self) -> None:
-        for mode in "commit=success", "commit=auto", "shared":
+    def test_a_pipeline_does_not_hide_the_kill_of_a_replacement(self) -> None:
+        for mode, how in itertools.product(("commit=success", "commit=auto", "shared"), ("KILL", "TERM", "HUP")):
+            name = f"{mode}-{how}"
+            self.commit_good(name)
+            done = self.run_script(mode, KILLED_SAVE.format(name, how) + " | tee /dev/null")
+
+            self.assertEqual((done.returncode, self.published(name)), (1, GOOD))
+            self.assertIn(f"while it was replacing {name},".encode(), done.stderr)
+
+    def test_a_killed_program_s_new_file_replaces_nothing_by_a_rename(self) -> None:
+        self.commit_good("model")
+        done = self.run_script("commit=auto", KILLED_SAVE.format("new", "TERM") + '; mv "$0/new" "$0/model"')
+        self.assertEqual((done.returncode, self.published("model")), (1, GOOD))
+
+    def test_a_job_succeeds_if_it_repeats_its_save(self) -> None:
+        for mode in "commit=auto", "shared":
             self.commit_good(mode)
-            done = self.run_script(mode, f'sh -c \'exec >"$0/{mode}"; printf "\\0half"; kill -9 $$\' "$0" | tee /dev/null')
+            self.assertEqual(self.run_script(mode, KILLED_SAVE.format(mode, "KILL") + f'; printf whole >"$0/{mode}"').returncode, 0)
+            self.assertEqual(self.published(mode), b"whole")
 
-            self.assertEqual((done.returncode, self.published(mode)), (1, GOOD))
-            self.assertIn(f"while it was replacing {mode},".encode(), done.stderr)
+    def test_a_container_s_end_publishes_no_save_in_progress(self) -> None:
+        """`remora run` is the container's first process, so the kernel kills the writer afterwards."""
+        self.commit_good("model")
+        container = "unshare", "--pid", "--fork", "--mount-proc"
 
-    def test_a_job_succeeds_if_it_stops_a_program_or_repeats_its_save(self) -> None:
-        self.commit_good("stopped", "retried", "shared")
-        save = 'sh -c \'exec >"$0/{}"; printf "\\0half"; kill -{} $$\' "$0"; '
+        for mode, (name, code) in itertools.product(("commit=success", "commit=auto"), (("model", 1), ("new", 0))):
+            done = self.run_script(mode, STALLED_SAVE.format(name) + f'; printf whole >"$0/{mode}-{name}"', container)
 
-        self.assertEqual(self.run_script("commit=auto", save.format("stopped", "TERM") + "true").returncode, 0)
-        self.assertEqual(self.published("stopped"), b"\0half")
-
-        for mode, name in ("commit=auto", "retried"), ("shared", "shared"):
-            self.assertEqual(self.run_script(mode, save.format(name, "KILL") + f'printf whole >"$0/{name}"').returncode, 0)
-            self.assertEqual(self.published(name), b"whole")
+            self.assertEqual(done.returncode, code, done.stderr)
+            self.assertEqual((self.published("model"), self.published("new"), self.published(f"{mode}-{name}")), (GOOD, None, b"whole"))
+            self.wait_aside(name, b"\0half")
 
 
 @needs_previous

@@ -102,17 +102,21 @@ class Stragglers(unittest.TestCase):
 
     def test_the_end_of_the_program_does_not_publish_half_of_their_save(self):
         with Alone() as node:
-            job = Job(node.directory, "job")
-            node.cli("volume", "create", "v")
-            node.cli("put", "v", "-", "/model", input=b"old")
-            saver = f"""exec 3>{job.place}/model; printf '\\0half' >&3; touch {job.signs}/begun
-                        until [ -e {job.signs}/end ] || [ ! -d {job.signs} ]; do sleep 0.05; done; printf ' whole' >&3"""
-            script = f'sh -c "$0" >/dev/null 2>&1 & until [ -e {job.signs}/begun ]; do sleep 0.02; done'
+            for mode in "auto", "success":
+                job = Job(node.directory, mode)
+                node.cli("volume", "create", mode)
+                node.cli("put", mode, "-", "/model", input=b"old")
+                saver = f"""exec 3>{job.place}/model; printf '\\0half' >&3; touch {job.signs}/begun
+                            until [ -e {job.signs}/end ] || [ ! -d {job.signs} ]; do sleep 0.05; done; printf ' whole' >&3"""
+                recorder = f"exec >{job.place}/recording; printf '\\0so far'; kill $$"
+                script = f'sh -c "$1"; sh -c "$0" >/dev/null 2>&1 & until [ -e {job.signs}/begun ]; do sleep 0.02; done'
 
-            node.cli("run", "-v", f"v:{job.place}:commit=auto", "--", "sh", "-c", script, saver)
-            self.assertEqual(read(node, "v", "/model"), b"old")
-            job.end()
-            self.assertEqual(read(node, "v", "/model"), b"\0half whole")
+                node.cli("run", "--label", "job", "-v", f"{mode}:{job.place}:commit={mode}", "--", "sh", "-c", script, saver, recorder)
+                self.assertEqual((read(node, mode, "/model"), read(node, mode, "/recording")), (b"old", b"\0so far"))
+                job.end()
+                if mode == "success":
+                    node.cli("commit", mode, "--label", "job")
+                self.assertEqual(read(node, mode, "/model"), b"\0half whole")
 
     def test_a_program_that_survives_the_kill_of_run_keeps_its_mounts(self):
         """Another run at the same place would remove the mount point, and the mount with it, if nobody held that."""

@@ -6,6 +6,7 @@
 #ifndef CLIENT_CLIENT_H
 #define CLIENT_CLIENT_H
 
+#include "client/client_message.h"
 #include "client/field.h"
 #include "client/incoming.h"
 #include "remora/remora.h"
@@ -56,7 +57,7 @@ struct remora {
     struct incoming input;
     char *message; /* remora_set_message; NULL: none */
     bool is_default_message;
-    bool commits_automatically; /* client_message.h */
+    enum client_commit_cause commit_cause;
     char *error;
     char symbol[32];
     /* The last call was sent, and its answer never came: it may have had its effect. */

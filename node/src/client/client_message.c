@@ -23,9 +23,9 @@ int remora_set_message(struct remora *remora, const char *message)
     return 0;
 }
 
-void client_message_set_automatic(struct remora *remora, bool is_automatic)
+void client_message_set_cause(struct remora *remora, enum client_commit_cause cause)
 {
-    remora->commits_automatically = is_automatic;
+    remora->commit_cause = cause;
 }
 
 void client_message_set_default(struct remora *remora, const char *text)

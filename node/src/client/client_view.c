@@ -125,13 +125,14 @@ static int commit_view(struct remora *remora, const struct remora_view *view, bo
 {
     const char *method = if_unchanged ? "view.commit_if" : "view.commit";
     struct client_result result;
-    int code =
-        client_result_of_call(remora, method,
-                              FIELDS(CLIENT_VIEW(view), client_message_field(remora),
-                                     field_group(if_unchanged ? FIELDS(field_bool("unchanged", true)) : NULL),
-                                     field_if(remora->commits_automatically, field_bool("automatic", true)),
-                                     field_uint("timeout_ms", remora->timeout_ms)),
-                              &result);
+    int code = client_result_of_call(
+        remora, method,
+        FIELDS(CLIENT_VIEW(view), client_message_field(remora),
+               field_group(if_unchanged ? FIELDS(field_bool("unchanged", true)) : NULL),
+               field_if(remora->commit_cause != CLIENT_COMMIT_EXPLICIT, field_bool("automatic", true)),
+               field_if(remora->commit_cause == CLIENT_COMMIT_SUCCESS, field_bool("succeeded", true)),
+               field_uint("timeout_ms", remora->timeout_ms)),
+        &result);
     if (code == REPLICA_E_CANCELLED && remora->unanswered)
         code = give_up_commit(remora, method, view, &result);
     if (code != 0 && remora->unanswered) /* nobody knows whether it has happened or will */

@@ -29,6 +29,7 @@ enum replica_commit_cause {
     REPLICA_COMMIT_END,      /* of a mount or its node */
     REPLICA_COMMIT_SYNC,     /* of a mount's root. It is explicit too, but does not take abandoned files. */
     REPLICA_COMMIT_OWN_SYNC, /* The same by a program that means only its own files, so it takes no held ones. */
+    REPLICA_COMMIT_SUCCESS, /* A job has succeeded. It means the abandoned files that replace nothing, and no held ones. */
 };
 
 static inline bool replica_commit_is_background(enum replica_commit_cause cause)

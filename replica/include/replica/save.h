@@ -78,8 +78,8 @@ void replica_save_close(struct replica_save *save);
 void replica_save_keep_open(struct replica_save *save);
 /* The writer has closed or renamed the file, its last descriptor is gone, or a program has synced it. */
 void replica_save_end(struct replica_save *save);
-/* The writer is dying of a signal. A crash is one that no user sends to end a program in an orderly way. */
-void replica_save_kill(struct replica_save *save, bool is_crash, uint64_t now_ms);
+/* The writer is dying of a signal. */
+void replica_save_kill(struct replica_save *save, uint64_t now_ms);
 /* A commit has taken the file as it is. */
 void replica_save_publish(struct replica_save *save);
 /* Applies the ages of logs, and the limit. Call it before each commit. */

@@ -211,7 +211,7 @@ void replica_save_end(struct replica_save *save)
         save->state = REPLICA_SAVE_IN_PLACE;
 }
 
-void replica_save_kill(struct replica_save *save, bool is_crash, uint64_t now_ms)
+void replica_save_kill(struct replica_save *save, uint64_t now_ms)
 {
     replica_save_tick(save, now_ms);
     if (save->state != REPLICA_SAVE_HELD)
@@ -223,7 +223,7 @@ void replica_save_kill(struct replica_save *save, bool is_crash, uint64_t now_ms
         return;
     }
 
-    save->is_torn = is_crash && save->replaces && !save->is_resumed;
+    save->is_torn = save->replaces && !save->is_resumed;
     save->state = REPLICA_SAVE_ABANDONED;
 }
 

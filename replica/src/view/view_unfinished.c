@@ -324,9 +324,20 @@ int replica_view_unfinished_list_abandoned(struct replica_view *view, struct rep
     return view_abandoned_each(view, add_path, paths);
 }
 
+/* The mark knows of a complete version that the rewrite has destroyed before any commit. It does not know of a later
+ * rename onto another file, and a file whose writer has ended with its node has no such mark. */
+static int is_torn(const struct view_change *change, bool *ret_is)
+{
+    *ret_is = change->newest.is_torn;
+    return *ret_is ? 0 : view_previous_has_data(change, ret_is);
+}
+
 static int add_if_torn(const struct view_change *change, struct replica_path path, void *paths)
 {
-    return change->newest.is_torn ? replica_path_set_add(paths, path) : 0;
+    bool is_found = false;
+
+    const int rv = is_torn(change, &is_found);
+    return rv == 0 && is_found ? replica_path_set_add(paths, path) : rv;
 }
 
 int replica_view_unfinished_list_torn(struct replica_view *view, struct replica_path_set *paths)
@@ -445,6 +456,7 @@ struct review {
     bool has_ended;                    /* the mount that has shown them */
     struct replica_path_set continued; /* A living program is completing them. */
     struct replica_path_set staying, leaving;
+    size_t meant_n; /* The commit takes these, so they are in none of the sets. */
 };
 
 static int review_file(const struct view_change *change, struct replica_path path, void *context)
@@ -458,11 +470,24 @@ static int review_file(const struct view_change *change, struct replica_path pat
         return replica_path_set_add(&review->continued, path);
 
     /* Nothing could publish the file any more, and it hides the newer version from its mount. */
-    const int rv = view_abandoned_is_superseded(change, &is_superseded);
+    int rv = view_abandoned_is_superseded(change, &is_superseded);
     if (rv != 0)
         return rv;
     if (is_superseded && !REPLICA_MUTANT(ABANDONED_HIDES_NEWER))
         return add_names(change, path, &review->leaving);
+
+    /* `timeout 9 record -o out.bin; true` ends a recording that has no end of its own, and destroys nothing. */
+    if (review->cause == REPLICA_COMMIT_SUCCESS) {
+        bool replaces = false;
+
+        rv = is_torn(change, &replaces);
+        if (rv != 0)
+            return rv;
+        if (!replaces) {
+            review->meant_n++;
+            return 0;
+        }
+    }
 
     /* No program can return to the file. A caller who wants every file as it is still gets it. */
     if (review->has_ended && review->cause != REPLICA_COMMIT_REQUESTED &&
@@ -527,7 +552,7 @@ static int review_abandoned(struct replica_view *view, struct review *review, ui
     if (rv != 0 && !is_store_failure(rv))
         rv = add_paths(&review->staying, &review->leaving);
 
-    if (rv == 0 && review->staying.n == 0 && review->continued.n == 0)
+    if (rv == 0 && review->staying.n == 0 && review->continued.n == 0 && review->meant_n == 0)
         view_abandoned_clear(view, log);
     return rv;
 }
@@ -574,13 +599,16 @@ static int freeze_reviewed(struct replica_view *view, const struct review *revie
     struct replica_path_set withheld = {0};
 
     /* An explicit commit means the removals too, and those among leftovers must stay in their conditional commit. */
-    if (!replica_commit_is_background(review->cause) || replica_view_leftover_exists(view))
+    const bool is_explicit =
+        !replica_commit_is_background(review->cause) && review->cause != REPLICA_COMMIT_SUCCESS;
+    if (is_explicit || replica_view_leftover_exists(view))
         replica_view_removals_release(view, log);
 
     int rv = list_withheld(view, review, &withheld, log);
     if (rv == 0) {
         const bool has_removals = view_removals_review(view, &withheld, time_ms, log);
-        view->has_frozen_abandoned = review->cause == REPLICA_COMMIT_REQUESTED && review->staying.n > 0;
+        view->has_frozen_abandoned =
+            review->meant_n > 0 || (review->cause == REPLICA_COMMIT_REQUESTED && review->staying.n > 0);
         rv = view_withhold_freeze(view, &withheld, has_removals, commit, time_ms, log);
     }
 

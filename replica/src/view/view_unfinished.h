@@ -56,6 +56,8 @@ int view_abandoned_set_aside(struct replica_view *view, const struct replica_pat
 /* Whether the next commit can show nothing in the file's place, and whether it would show an uncommitted version. */
 int view_previous_is_missing(const struct view_change *change, bool *ret_is);
 int view_previous_is_uncommitted(const struct view_change *change, bool *ret_is);
+/* Whether it would show a file that is not empty. */
+int view_previous_has_data(const struct view_change *change, bool *ret_has);
 /* The object that the name was a link of. Errors: also NOTFOUND. */
 int view_previous_find_object(const struct view_change *change, struct replica_id *ret_object);
 /* Moves the change into the newest generation, which must have been begun for that. The previous version stays. */

@@ -4,7 +4,6 @@
 #include "fs/mountd/closer.h"
 
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,9 +18,6 @@
 #define PF_SIGNALED 0x400
 
 #define FATE_SHIFT 8 /* in the reply, above the identity */
-
-/* The byte of the request that follows the opener. Without it, the helper of 0.7 reports no crashes. */
-#define KNOWS_CRASHES sizeof(pid_t)
 
 static void close_proc(int *fd)
 {
@@ -64,17 +60,6 @@ static unsigned long read_field(const char *stat, int field)
     return at == NULL ? 0 : strtoul(at, NULL, 10);
 }
 
-/* The other signals are how users and programs such as timeout(1) end a recording that has no end of its own. */
-static bool is_crash(int signal)
-{
-    static const int CRASHES[] = {SIGKILL, SIGSEGV, SIGBUS, SIGABRT, SIGILL, SIGFPE, SIGTRAP, SIGSYS};
-
-    for (size_t i = 0; i < sizeof CRASHES / sizeof CRASHES[0]; i++)
-        if (signal == CRASHES[i])
-            return true;
-    return false;
-}
-
 static enum mountd_closer_fate find_cause_of_exit(pid_t thread)
 {
     char stat[1024];
@@ -87,7 +72,7 @@ static enum mountd_closer_fate find_cause_of_exit(pid_t thread)
 
     const int status = (int)read_field(stat, FIELD_EXIT_CODE);
     if (WIFSIGNALED(status))
-        return is_crash(WTERMSIG(status)) ? MOUNTD_CLOSER_CRASHED : MOUNTD_CLOSER_KILLED;
+        return MOUNTD_CLOSER_KILLED;
 
     /* Every killed thread has the flag, which anyone may read. Even root needs CAP_SYS_PTRACE for the code. */
     const bool is_signaled = (read_field(stat, FIELD_FLAGS) & PF_SIGNALED) != 0;
@@ -169,7 +154,6 @@ struct mountd_message mountd_closer_request(pid_t closer, pid_t opener)
     struct mountd_message request = {.packet = {.kind = MOUNTD_CLOSER, .value = closer}};
 
     memcpy(request.packet.id, &opener, sizeof opener);
-    request.packet.id[KNOWS_CRASHES] = 1;
     return request;
 }
 
@@ -186,7 +170,7 @@ struct mountd_closer mountd_closer_read_reply(int32_t value)
 {
     const int32_t identity = value & ((1 << FATE_SHIFT) - 1), fate = value >> FATE_SHIFT;
 
-    if (value < 0 || identity > MOUNTD_CLOSER_OTHER || fate > MOUNTD_CLOSER_CRASHED)
+    if (value < 0 || identity > MOUNTD_CLOSER_OTHER || fate > MOUNTD_CLOSER_HIDDEN)
         return (struct mountd_closer){MOUNTD_CLOSER_UNKNOWN, MOUNTD_CLOSER_LIVES};
     return (struct mountd_closer){(enum mountd_closer_identity)identity, (enum mountd_closer_fate)fate};
 }

@@ -20,7 +20,6 @@ enum mountd_closer_fate {
     MOUNTD_CLOSER_EXECUTES, /* The new program may write to a copy of the descriptor. */
     MOUNTD_CLOSER_KILLED,   /* It is dying of a signal. */
     MOUNTD_CLOSER_HIDDEN,   /* It may be, but the caller lacks the permission to see that. */
-    MOUNTD_CLOSER_CRASHED,  /* KILLED by SIGKILL, as the OOM killer sends it, or by a fault of its own */
 };
 
 struct mountd_closer {

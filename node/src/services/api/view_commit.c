@@ -61,7 +61,7 @@ struct committing {
     struct replica_space_wait wait; /* what this call has seen of the free space */
     struct replica_message message;
     struct replica_buffer conditions;
-    bool is_automatic;
+    bool is_automatic, has_succeeded;
     struct replica_view_aside_name former_aside, former_unfinished;
     struct replica_path_set abandoned; /* before the commit */
     int code;                          /* of a conditional commit that has failed, and its reason */
@@ -77,6 +77,13 @@ static void free_committing(void *state)
     replica_buffer_close(&committing->reason);
     replica_path_set_close(&committing->abandoned);
     free(committing);
+}
+
+static enum replica_commit_cause cause_of(const struct committing *committing)
+{
+    if (!committing->is_automatic || committing->conditions.size > 0)
+        return REPLICA_COMMIT_REQUESTED;
+    return committing->has_succeeded ? REPLICA_COMMIT_SUCCESS : REPLICA_COMMIT_END;
 }
 
 /* Before the voters are asked, drafts are hashed, which the core hears of at its end only: the client's
@@ -116,15 +123,16 @@ static void report_omissions(struct api_call *call, const struct committing *com
     if ((!is_set_aside || has_only_logs) && unfinished[0] != '\0')
         api_pack_cstr(&call->result, "unfinished", unfinished);
 
-    const bool is_explicit = !committing->is_automatic || committing->conditions.size > 0;
-    api_view_killed_pack_commit(&call->result, view, &committing->abandoned, is_explicit, unfinished);
+    const bool may_take = cause_of(committing) != REPLICA_COMMIT_END;
+    api_view_killed_pack_commit(&call->result, view, &committing->abandoned, may_take, unfinished);
 }
 
 /* The commit has just been answered. */
 static bool needs_confirmation(struct api_call *call)
 {
     struct committing *committing = call->state;
-    if (call->code != 0 || committing->is_automatic || committing->confirmations == NODE_CONFIRM_TRIES_MAX)
+    if (call->code != 0 || replica_commit_is_background(cause_of(committing)) ||
+        committing->confirmations == NODE_CONFIRM_TRIES_MAX)
         return false;
 
     committing->nothing = GOSSIP_ANSWER(struct gossip_committed, call->answer, call->answer_n);
@@ -153,7 +161,8 @@ static void commit_view(struct api_call *call)
     const struct gossip_peer_request mark = {
         .kind = GOSSIP_PEER_VIEW_EDIT, .view = call->view_id, .edit = mark_unpublished};
     API_TASK (call) {
-        if (API_PARAMS(call, API_BOOL("automatic", &committing->is_automatic)) != 0 ||
+        if (API_PARAMS(call, API_BOOL("automatic", &committing->is_automatic),
+                       API_BOOL("succeeded", &committing->has_succeeded)) != 0 ||
             api_message_read(call, &committing->message) != 0)
             return;
         committing->former_aside = replica_view_leftover_state(api_call_view(call))->directory;
@@ -164,8 +173,8 @@ static void commit_view(struct api_call *call)
             API_AWAIT(call, api_message_require(call));
         for (;;) {
             request.message = committing->message;
-            request.is_automatic = committing->is_automatic && committing->conditions.size == 0;
-            request.cause = request.is_automatic ? REPLICA_COMMIT_END : REPLICA_COMMIT_REQUESTED;
+            request.cause = cause_of(committing);
+            request.is_automatic = request.cause != REPLICA_COMMIT_REQUESTED;
             api_call_later(call, SETTLING_TOLD_MS, api_view_commit_tell_settling);
             API_AWAIT(call, api_request_await(call, &request));
             if (needs_confirmation(call)) {

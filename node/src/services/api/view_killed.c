@@ -49,7 +49,7 @@ static bool is_in_directory(struct replica_view *view, const char *directory, st
     return rv == 0;
 }
 
-/* An explicit commit takes such a file, unless another node has saved its path since. */
+/* A commit may have left the file out, or have set it aside because another node has saved its path since. */
 static bool was_taken(struct replica_view *view, struct replica_path path, const char *aside)
 {
     enum replica_view_file_state state;
@@ -60,14 +60,13 @@ static bool was_taken(struct replica_view *view, struct replica_path path, const
 }
 
 void api_view_killed_pack_commit(struct api_pack *out, struct replica_view *view,
-                                 const struct replica_path_set *abandoned, bool is_explicit,
-                                 const char *aside)
+                                 const struct replica_path_set *abandoned, bool may_take, const char *aside)
 {
     struct replica_path_set partial = {0}, omitted = {0};
 
     for (size_t i = 0; i < abandoned->n; i++) {
         const struct replica_path path = replica_path_set_at(abandoned, i);
-        (void)replica_path_set_add(is_explicit && was_taken(view, path, aside) ? &partial : &omitted, path);
+        (void)replica_path_set_add(may_take && was_taken(view, path, aside) ? &partial : &omitted, path);
     }
     pack_paths(out, "partial", &partial);
     pack_paths(out, "omitted", &omitted);

@@ -11,7 +11,6 @@ void api_view_killed_pack(struct api_pack *out, struct replica_view *view);
 /* Adds the lists `partial` and `omitted` to the answer of a commit, unless they are empty. `abandoned` are the
  * files that the view had before that commit. `aside` is the directory that the commit has made for them, or "". */
 void api_view_killed_pack_commit(struct api_pack *out, struct replica_view *view,
-                                 const struct replica_path_set *abandoned, bool is_explicit,
-                                 const char *aside);
+                                 const struct replica_path_set *abandoned, bool may_take, const char *aside);
 
 #endif

@@ -9,7 +9,7 @@
 /* The lists that view.list has for a view. */
 enum cli_killed_list {
     CLI_KILLED_ABANDONED, /* They are still in the view. */
-    CLI_KILLED_TORN,      /* those of them that were to replace a file, and whose writers have crashed */
+    CLI_KILLED_TORN,      /* those of them that were to replace a file */
     CLI_KILLED_MOVED,     /* They have been set aside. */
 };
 

@@ -142,7 +142,7 @@ static void mount_close(size_t i)
 
 static void mount_kill(size_t i)
 {
-    replica_save_kill(&mount.files[i].save, true /* is_crash */, mount.now_ms);
+    replica_save_kill(&mount.files[i].save, mount.now_ms);
     mount_mark(i);
     mount_close(i);
 }

@@ -139,16 +139,14 @@ static void a_file_that_may_be_closed_is_held_without_a_mark(void **state)
     assert_int_equal(replica_save_mark(&save), REPLICA_VIEW_MARK_UNFINISHED);
 }
 
-static void only_the_crash_of_a_replacement_tears_a_file(void **state)
+static void only_the_kill_of_a_replacement_tears_a_file(void **state)
 {
-    struct replica_save crashed = begin("last.pt", true), stopped = crashed, new_file = begin("ck-2", false);
+    struct replica_save replacement = begin("last.pt", true), new_file = begin("ck-2", false);
     (void)state;
 
-    replica_save_kill(&crashed, true /* is_crash */, START_MS);
-    replica_save_kill(&stopped, false /* is_crash */, START_MS);
-    replica_save_kill(&new_file, true /* is_crash */, START_MS);
-    assert_int_equal(replica_save_mark(&crashed), REPLICA_VIEW_MARK_TORN);
-    assert_int_equal(replica_save_mark(&stopped), REPLICA_VIEW_MARK_ABANDONED);
+    replica_save_kill(&replacement, START_MS);
+    replica_save_kill(&new_file, START_MS);
+    assert_int_equal(replica_save_mark(&replacement), REPLICA_VIEW_MARK_TORN);
     assert_int_equal(replica_save_mark(&new_file), REPLICA_VIEW_MARK_ABANDONED);
 }
 
@@ -192,7 +190,7 @@ int main(void)
         cmocka_unit_test(a_mapping_ends_only_the_hold_of_a_new_file),
         cmocka_unit_test(the_commit_of_an_empty_file_does_not_end_its_hold),
         cmocka_unit_test(a_file_that_may_be_closed_is_held_without_a_mark),
-        cmocka_unit_test(only_the_crash_of_a_replacement_tears_a_file),
+        cmocka_unit_test(only_the_kill_of_a_replacement_tears_a_file),
         cmocka_unit_test(a_restart_holds_no_file_that_was_free),
         cmocka_unit_test(a_restart_holds_no_appended_log),
     };

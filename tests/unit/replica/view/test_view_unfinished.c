@@ -93,17 +93,17 @@ static enum replica_view_file_state state_of(const char *path)
     return state;
 }
 
-static int freeze_by_timer(void)
+static int freeze_for(enum replica_commit_cause cause)
 {
     const struct replica_id id = support_id(2, ++test.fixture->commits);
-    return done(test.fixture, replica_view_unfinished_freeze(test.view, REPLICA_COMMIT_TIMER, &id,
-                                                             test.now_ms, &test.fixture->log));
+    return done(test.fixture,
+                replica_view_unfinished_freeze(test.view, cause, &id, test.now_ms, &test.fixture->log));
 }
 
 /* Draft N becomes the text "save N". Returns whether there was anything to commit. */
-static bool tick(void)
+static bool commit_for(enum replica_commit_cause cause)
 {
-    const int rv = freeze_by_timer();
+    const int rv = freeze_for(cause);
     if (rv == REPLICA_E_NOTFOUND)
         return false;
     assert_int_equal(rv, 0);
@@ -119,6 +119,11 @@ static bool tick(void)
 
     publish(test.fixture, test.view);
     return true;
+}
+
+static bool tick(void)
+{
+    return commit_for(REPLICA_COMMIT_TIMER);
 }
 
 static const char *published(const char *path)
@@ -224,7 +229,7 @@ static void a_thawed_commit_leaves_the_rewrite_out_again(void **state)
 {
     begin_rewrite("run/model");
     assert_int_equal(put(*state, test.view, "run/log", "line"), 0);
-    assert_int_equal(freeze_by_timer(), 0);
+    assert_int_equal(freeze_for(REPLICA_COMMIT_TIMER), 0);
     assert_int_equal(done(*state, replica_view_commit_thaw(test.view, &test.fixture->log)), 0);
 
     assert_true(tick());
@@ -583,6 +588,22 @@ static void only_the_last_finished_save_is_kept(void **state)
     finish("run/model", "save 100*1");
 }
 
+static void a_success_takes_only_the_abandoned_files_that_replace_nothing(void **state)
+{
+    (void)state;
+    write_draft("run/recording");
+    set_mark("run/recording", REPLICA_VIEW_MARK_ABANDONED);
+    write_draft("run/model");
+    set_mark("run/model", REPLICA_VIEW_MARK_ABANDONED);
+    begin_rewrite("old/shard");
+
+    assert_true(commit_for(REPLICA_COMMIT_SUCCESS));
+    assert_true(replica_view_unfinished_needs_condition(test.view));
+    assert_string_equal(published("run/recording"), "save 1*1");
+    assert_string_equal(published("run/model"), "good*1");
+    assert_string_equal(published("old/shard"), "previous*1");
+}
+
 #define TEST_OF_VIEW(name) cmocka_unit_test_setup_teardown(name, begin, teardown)
 
 int main(void)
@@ -590,6 +611,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST_OF_VIEW(a_rewrite_stays_out_of_many_commits_and_reloads),
         TEST_OF_VIEW(a_rewrite_alone_costs_no_generation),
+        TEST_OF_VIEW(a_success_takes_only_the_abandoned_files_that_replace_nothing),
         TEST_OF_VIEW(a_recreated_file_keeps_its_committed_version),
         TEST_OF_VIEW(the_mark_follows_writes_and_renames_but_not_a_replacement),
         TEST_OF_VIEW(a_linked_file_is_withheld_under_all_names),

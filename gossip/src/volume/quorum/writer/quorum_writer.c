@@ -250,11 +250,9 @@ void quorum_writer_answer_code(struct commit *commit, int code, const char *reas
 /* Callers that share a commit get the cause that withholds least. Leftovers are never what a caller has requested. */
 static enum replica_commit_cause find_cause(const struct commit *commit)
 {
-    static const int RANKS[] = {[REPLICA_COMMIT_TIMER] = 0,
-                                [REPLICA_COMMIT_END] = 1,
-                                [REPLICA_COMMIT_OWN_SYNC] = 2,
-                                [REPLICA_COMMIT_SYNC] = 3,
-                                [REPLICA_COMMIT_REQUESTED] = 4};
+    static const int RANKS[] = {
+        [REPLICA_COMMIT_TIMER] = 0,   [REPLICA_COMMIT_END] = 1,  [REPLICA_COMMIT_OWN_SYNC] = 2,
+        [REPLICA_COMMIT_SUCCESS] = 3, [REPLICA_COMMIT_SYNC] = 4, [REPLICA_COMMIT_REQUESTED] = 5};
     enum replica_commit_cause cause = REPLICA_COMMIT_TIMER;
 
     for (size_t i = 0; i < commit->callers_n; i++) {

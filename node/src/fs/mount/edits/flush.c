@@ -62,7 +62,7 @@ static void run_flush(struct node_job *job)
     send_all(mount, &flush->files);
 
     /* The files that a leaving program has just closed must not count as being saved (holds.c). */
-    if (mount->options.temporary && mount_session_enter(mount)) {
+    if ((mount->options.temporary || mount->is_lent) && mount_session_enter(mount)) {
         mount_barrier_drain(mount);
         mount_session_leave(mount);
     }

@@ -472,7 +472,7 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint6
                       struct mountd_closer closer)
 {
     struct replica_save *save = &inode->save.rules;
-    if (closer.fate != MOUNTD_CLOSER_KILLED && closer.fate != MOUNTD_CLOSER_CRASHED)
+    if (closer.fate != MOUNTD_CLOSER_KILLED)
         return false;
 
     /* The opening thread may have exited, and the closer is unknown then. It counts as the writer, so that no
@@ -480,7 +480,7 @@ static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint6
     pthread_mutex_lock(&mount->inodes.lock);
     const bool is_writer = closer.identity == MOUNTD_CLOSER_OPENER || !save->may_be_closed;
     if (is_writer && inode->save.number == number)
-        replica_save_kill(save, closer.fate == MOUNTD_CLOSER_CRASHED, node_now_ms());
+        replica_save_kill(save, node_now_ms());
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_writer;
 }

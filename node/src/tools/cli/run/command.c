@@ -7,6 +7,7 @@
 #include "tools/cli/run/witness.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <signal.h>
 #include <stdint.h>
@@ -39,7 +40,7 @@ bool command_place_is_inner(const struct command_place *places, size_t place)
 }
 
 /* The channel between the two: a byte each way for each place, with the descriptor and the device on the way
- * up. A last byte from the parent starts the program. */
+ * up, and then the mount's root. A last byte from the parent starts the program. */
 
 enum { WORD_ALONE = 'a', WORD_SHARED = 's', WORD_PROCEED = 'p' };
 
@@ -122,6 +123,18 @@ static bool wait_for_parent(int channel)
 
 /* The child */
 
+/* The parent is in another mount namespace, so it cannot open the root itself. 0 or an exit code. */
+static int send_root(int channel, const char *path)
+{
+    const int root = open(path, O_PATH | O_CLOEXEC);
+    if (root < 0)
+        return cli_fail(CLI_FAILED, "%s: cannot open the new mount: %s", path, strerror(errno));
+
+    const int rv = send_mount(channel, root, 0 /* device */, false /* is_alone */);
+    close(root);
+    return rv == 0 ? 0 : CLI_FAILED;
+}
+
 /* 0 or an exit code. */
 static int mount_places(const struct command *command, int channel, bool is_alone)
 {
@@ -136,6 +149,10 @@ static int mount_places(const struct command *command, int channel, bool is_alon
         close(fd);
         if (code != 0 || !wait_for_parent(channel))
             return CLI_FAILED; /* the parent has said why */
+
+        code = send_root(channel, place->path);
+        if (code != 0)
+            return code;
     }
     return 0;
 }
@@ -196,8 +213,9 @@ static int serve_places(const struct command *command, int channel, bool *ret_al
             break;
         code = command->serve(command->context, i, fd, device, is_alone);
         close(fd);
-        if (code == 0 && !release_child(channel))
+        if (code != 0 || !release_child(channel) || !receive_mount(channel, &fd, &device, &is_alone))
             break;
+        command->keep(command->context, i, fd);
     }
     *ret_all = code == 0 && i == command->places_n;
     return code;

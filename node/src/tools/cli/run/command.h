@@ -3,7 +3,9 @@
  *   child                          parent
  *   enters the enclosure
  *   mounts the first place    ──▸  serve(descriptor): has it served
- *   mounts the second …       ◂──  done
+ *   opens its root            ◂──  done
+ *                             ──▸  keep(descriptor)
+ *   mounts the second …
  *   becomes the program            passes on signals, then its end
  *
  * If the mounts are disconnected, another process enters a copy of the enclosure, has new ones served there in the
@@ -30,6 +32,8 @@ struct command {
     /* Has the mount of a place served on fd (borrowed). device: its st_dev. is_alone: only the user himself has a name
      * inside. Returns 0, or an exit code after saying why. */
     int (*serve)(void *context, size_t place, int fd, uint64_t device, bool is_alone);
+    /* The place is served. root (taken) is an O_PATH descriptor of its mount, which lasts while that is open. */
+    void (*keep)(void *context, size_t place, int root);
     /* All places are served, and the program starts when this returns. */
     void (*is_starting)(void *context, const struct command *command, pid_t program);
     /* Asked every second while the program runs: whether all places are to be mounted and served again. */

@@ -45,6 +45,7 @@ struct run_place {
     struct remora_view view;
     char label[LABEL_TEXT + 8];
     uint64_t device; /* of its mount */
+    int root;        /* keeps that mount after its last process has ended; or -1 */
     bool is_open, is_mounted;
     bool has_told_aside; /* The last commit has reported files that it set aside. */
 };
@@ -77,6 +78,7 @@ static int read_place(const char *text, struct run_place *place)
     char message[MOUNT_WORDS_MESSAGE_MAX];
     const char *path;
     size_t n;
+    place->root = -1;
     if (mount_words_parse(text, &place->words, message) != 0)
         return cli_fail(CLI_REFUSED, "--volume: %s", message);
     if (place->words.options.all_users)
@@ -256,6 +258,29 @@ static int serve(void *context, size_t at, int fd, uint64_t device, bool is_alon
     return error == 0 ? 0 : cli_call_fail(run->cli, error, place->words.volume);
 }
 
+static void close_root(struct run_place *place)
+{
+    if (place->root >= 0)
+        close(place->root);
+    place->root = -1;
+}
+
+static void keep_mount(void *context, size_t at, int root)
+{
+    struct run *run = context;
+
+    close_root(&run->places[at]); /* An earlier mount has ended with its node. */
+    run->places[at].root = root;
+}
+
+/* The mounts end now, unless a process still has them. */
+static void release_mounts(struct run *run)
+{
+    stragglers_close(&run->stragglers);
+    for (size_t i = 0; i < run->n; i++)
+        close_root(&run->places[i]);
+}
+
 static void unmount(struct run *run, struct run_place *place)
 {
     /* If it fails, the mount has ended with the last program in it. */
@@ -381,7 +406,8 @@ static int publish_leftovers(struct run *run, struct run_place *place)
     return code;
 }
 
-static int publish(struct run *run, const struct run_place *place)
+/* No commit of a run is explicit, so none replaces a file by an unfinished save. 0 or an exit code. */
+static int publish(struct run *run, const struct run_place *place, enum client_commit_cause cause)
 {
     char what[sizeof place->words.volume + 16];
     snprintf(what, sizeof what, "%s: published", place->words.volume);
@@ -391,28 +417,87 @@ static int publish(struct run *run, const struct run_place *place)
                         "%s: the program's last group commit or conditional commit has failed, so its "
                         "changes may be an incomplete checkpoint, or overwrite those of another writer",
                         place->words.volume);
+
     run->cli->view = place->view;
+    client_message_set_cause(run->cli->remora, cause);
     return cli_commit(run->cli, what, NULL);
 }
 
-/* Unlike an explicit commit, this one leaves out the files that are being saved. */
-static int publish_finished(struct run *run, const struct run_place *place)
+/* The volume lacks a version of the file that the job has begun to save. Returns an exit code. */
+static int fail_replacing(const struct run_place *place, const char *what, struct replica_path path)
 {
-    client_message_set_automatic(run->cli->remora, true);
-    const int code = publish(run, place);
-    client_message_set_automatic(run->cli->remora, false);
+    return cli_fail(CLI_FAILED, "%s: a program %s while it was replacing %.*s, so the run counts as failed",
+                    place->words.volume, what, (int)path.size, path.text);
+}
+
+/* A pipeline such as `python train.py | tee log` exits with 0 although the trainer was killed. 0 or an exit code. */
+static int check_torn(struct run *run, const struct run_place *place)
+{
+    struct replica_path_set torn = {0};
+    int code = 0;
+
+    if (mount_options_publishes(&place->words.options))
+        cli_killed_list(run->cli, &place->view, CLI_KILLED_TORN, &torn);
+    if (torn.n > 0)
+        code = fail_replacing(place, "was killed or has crashed", replica_path_set_at(&torn, 0));
+
+    replica_path_set_close(&torn);
     return code;
 }
 
+/* The same for the files that have been set aside since the list `earlier` was made. If the path of such a file still
+ * exists, it has its previous version back. 0 or an exit code. */
+static int check_cut_off(struct run *run, const struct run_place *place,
+                         const struct replica_path_set *earlier)
+{
+    struct replica_path_set moved = {0};
+    int code = 0;
+
+    cli_killed_list(run->cli, &place->view, CLI_KILLED_MOVED, &moved);
+    for (size_t i = 0; i < moved.n && code == 0; i++) {
+        const struct replica_path path = replica_path_set_at(&moved, i);
+        char text[REPLICA_PATH_MAX + 1];
+
+        snprintf(text, sizeof text, "%.*s", (int)path.size, path.text);
+        const struct field *params = FIELDS(field_id("view", place->view.id), field_text("path", text));
+        if (!replica_path_set_covers(earlier, earlier->n, path) &&
+            cli_call_bare(run->cli->remora, "fs.stat", params, -1, NULL) == 0)
+            code = fail_replacing(place, "has lost its mount", path);
+    }
+
+    replica_path_set_close(&moved);
+    return code;
+}
+
+/* The last commits of a mount that no process can keep. 0 or an exit code. */
 static int publish_changes(struct run *run, struct run_place *place, bool has_succeeded)
 {
-    if (has_succeeded && !place->words.options.shared)
-        return publish(run, place);
+    const bool is_shared = place->words.options.shared;
+    int code = 0;
 
-    /* Nobody has declared the remaining files complete. The unmount comes first, so that the node knows that
-     * their writers are gone. */
+    if (has_succeeded && !is_shared) {
+        uint64_t changes = 0;
+
+        code = publish(run, place, CLIENT_COMMIT_SUCCESS);
+        if (code == 0)
+            code = count_changes(run, place, &changes);
+        if (code != 0 || changes == 0)
+            return code;
+
+        /* A process is still saving a file. It is about to die with its container, or /proc hides it. */
+    }
+
+    struct replica_path_set earlier = {0};
+    cli_killed_list(run->cli, &place->view, CLI_KILLED_MOVED, &earlier);
+
+    /* The unmount comes first, so that the node knows that the writers of the remaining files are gone. */
     unmount(run, place);
-    return place->words.options.shared ? publish_leftovers(run, place) : publish_finished(run, place);
+    code = is_shared ? publish_leftovers(run, place) : publish(run, place, CLIENT_COMMIT_END);
+    if (code == 0 && has_succeeded)
+        code = check_cut_off(run, place, &earlier);
+
+    replica_path_set_close(&earlier);
+    return code;
 }
 
 /* A commit without changes publishes nothing, but it reports stores into a mapping that the node has refused.
@@ -420,36 +505,14 @@ static int publish_changes(struct run *run, struct run_place *place, bool has_su
 static int check_refusals(struct run *run, const struct run_place *place)
 {
     struct remora_commit nothing;
+
+    client_message_set_cause(run->cli->remora, CLIENT_COMMIT_SUCCESS);
     const int error = remora_commit(run->cli->remora, &place->view, &nothing);
     if (error == 0)
         remora_commit_free(&nothing);
     return error == REPLICA_E_STALE || error == REPLICA_E_NOSPACE || error == REPLICA_E_IO
                ? cli_call_fail(run->cli, error, NULL)
                : 0;
-}
-
-/* A pipeline such as `python train.py | tee log` exits with 0 after the OOM killer has ended the trainer. The commit
- * for a success would then replace a checkpoint by a part of its successor. 0 or an exit code. */
-static int check_torn(struct run *run)
-{
-    int code = 0;
-
-    for (size_t i = 0; i < run->n && code == 0; i++) {
-        const struct run_place *place = &run->places[i];
-        struct replica_path_set torn = {0};
-
-        if (mount_options_publishes(&place->words.options))
-            cli_killed_list(run->cli, &place->view, CLI_KILLED_TORN, &torn);
-        if (torn.n > 0) {
-            const struct replica_path path = replica_path_set_at(&torn, 0);
-            code = cli_fail(CLI_FAILED,
-                            "%s: a program was killed or has crashed while it was replacing %.*s, so the run "
-                            "counts as failed",
-                            place->words.volume, (int)path.size, path.text);
-        }
-        replica_path_set_close(&torn);
-    }
-    return code;
 }
 
 /* Publishes what is to be published, and lets go of all that holds nothing more. 0 or the first exit code. */
@@ -519,12 +582,12 @@ static int hand_over_place(struct run *run, const struct run_place *place, bool 
         return code;
 
     /* The machine may be about to go, so the program's files must not wait for the background commit. */
-    if (commits_automatically(place))
-        return changes > 0 ? publish_finished(run, place) : code;
-
     if (code == 0 && has_succeeded)
-        code = changes > 0 ? publish(run, place) : check_refusals(run, place);
-    if (code != 0 || (changes > 0 && !has_succeeded))
+        code = changes > 0 ? publish(run, place, CLIENT_COMMIT_SUCCESS) : check_refusals(run, place);
+    else if (changes > 0 && commits_automatically(place))
+        code = publish(run, place, CLIENT_COMMIT_END);
+
+    if (!commits_automatically(place) && (code != 0 || (changes > 0 && !has_succeeded)))
         advice_tell_kept(&place->words, run->label, place->label, !has_succeeded);
     return code;
 }
@@ -688,6 +751,7 @@ static int run_command(struct run *run)
                               /* With mounts, the steward keeps the endpoint. */
                               .kept = run->n == 0 ? run->endpoint.lifeline : 0,
                               .serve = serve,
+                              .keep = keep_mount,
                               .is_starting = begin_steward,
                               .is_to_serve_again = is_to_serve_again,
                               .has_served_again = has_served_again,
@@ -720,7 +784,7 @@ static int run_command(struct run *run)
     /* The node takes the changes of a mount that has ended for those of a failed job, and its next background
      * commit may set files aside. So the mounts of a successful program last until its commit. */
     if (code != 0)
-        stragglers_close(&run->stragglers);
+        release_mounts(run);
 
     if (has_run && run->n > 0)
         wait_for_node(run);
@@ -729,14 +793,14 @@ static int run_command(struct run *run)
     for (size_t i = 0; i < run->n && has_run; i++)
         if (!command_place_is_inner(places, i))
             advice_tell_beneath(&run->places[i].words, run->places[i].place.path, run->began_ms);
-    if (has_run && code == 0)
-        code = check_torn(run);
+    for (size_t i = 0; i < run->n && has_run && code == 0; i++)
+        code = check_torn(run, &run->places[i]);
 
     if (found.n > 0) {
         published = hand_over(run, &found, code == 0);
     } else {
         published = end_places(run, has_run, has_run && code == 0);
-        stragglers_close(&run->stragglers);
+        release_mounts(run);
         leave_places(run);
     }
     return code != 0 ? code : published;

@@ -22,6 +22,14 @@ def as_user(user=USER):
     return ["setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "--no-new-privs", "--bounding-set=-all"]
 
 
+def in_group(directory: str, name: str, group: int) -> list[str]:
+    """A prefix that runs a program with that group, and with an /etc/group that gives it that name."""
+    with open(table := f"{directory}/group", "w", encoding="utf-8") as file:
+        file.write(f"{name}:x:{group}:\n")
+    script = f'mount --bind {table} /etc/group && exec setpriv --regid={group} --clear-groups "$@"'
+    return ["unshare", "--mount", "sh", "-c", script, "sh"]
+
+
 def owned_directory(path, user=USER):
     os.mkdir(path)
     os.chown(path, user, user)

@@ -116,9 +116,9 @@ class UnderRun(unittest.TestCase):
         """Returns the words that it prints. It has two mounts of a volume, "ours" and "theirs"."""
         directory = self.enterContext(scratch())
         os.chown(directory, USER, USER)
-        node = Node(directory, "n1", free_ports(1)[0], [])
+        node = Node(directory, "n1", free_ports(1)[0], ["--allow", f"uid:{USER}=v"] if is_node_root else [])
         node.program = install_programs(directory)
-        node.start(prefix=["setpriv", f"--regid={USER}", "--clear-groups"] if is_node_root else as_user()).wait_cluster()
+        node.start(prefix=[] if is_node_root else as_user()).wait_cluster()
         self.addCleanup(node.stop)
         node.cli("volume", "create", "v")
 

@@ -351,10 +351,14 @@ class Verbs(Errors):
         os.chmod(self.at, 0o755)
         os.chmod(self.node.directory, 0o755)
         secret = self.path("secret", "x")
-        self.cli_fails(7, "join its group", "ls", "v", user=NOBODY, group=NOBODY, extra_groups=[])
-        self.cli_fails(1, f"{secret}: Permission denied", "put", "v", secret, user=NOBODY, group=os.getegid(), extra_groups=[])
+        self.cli_fails(7, f"--allow 'uid:{NOBODY}=*'", "ls", "v", user=NOBODY, group=NOBODY, extra_groups=[])
+
+        self.node.stop()
+        self.node.arguments += ["--allow", f"uid:{NOBODY}=*"]
+        self.node.start().wait_cluster()
+        self.cli_fails(1, f"{secret}: Permission denied", "put", "v", secret, user=NOBODY, group=NOBODY, extra_groups=[])
         os.mkdir(closed := f"{self.at}/closed", 0o700)
-        self.cli_fails(1, f"{closed}: Permission denied", "put", "v", closed, user=NOBODY, group=os.getegid(), extra_groups=[])
+        self.cli_fails(1, f"{closed}: Permission denied", "put", "v", closed, user=NOBODY, group=NOBODY, extra_groups=[])
 
 
 if __name__ == "__main__":

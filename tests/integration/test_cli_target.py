@@ -85,12 +85,15 @@ class Rights(Target):
     def test_who_may_not_write_into_his_own_directories_can_refresh_them(self):
         os.chmod(self.at, 0o777)
         os.chmod(self.node.directory, 0o711)  # to its socket
+        self.node.stop()
+        self.node.arguments += ["--allow", f"uid:{NOBODY}=v:ro"]
+        self.node.start().wait_cluster()
         for name in ("tree/sub/a", "tree/sub/b"):
             self.make(name, "old", 0o444)
         os.chmod(self.path("tree/sub"), 0o555)
         os.chmod(self.path("tree"), 0o555)
         self.node.cli("put", "v", self.path("tree"), "/tree")
-        other = {"user": NOBODY, "group": os.getegid(), "extra_groups": []}
+        other = {"user": NOBODY, "group": NOBODY, "extra_groups": []}
         os.mkdir(self.path("place"))
         os.chown(self.path("place"), NOBODY, 0)
         self.node.cli("get", "v", "tree", self.path("place"), **other)

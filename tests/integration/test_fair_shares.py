@@ -7,6 +7,7 @@ import socket
 import subprocess
 import unittest
 
+from mountd import in_group
 from mounting import FUSE, KERNEL
 from remora import ApiError, Cluster, Node, free_ports, scratch, wait_for
 
@@ -80,9 +81,10 @@ class Shares(unittest.TestCase):
 
     @unittest.skipUnless(FUSE, "needs /dev/fuse")
     def test_mounts_of_a_user(self):
-        node = self.start("prlimit", "--nofile=256")  # It allows 16 mounts.
+        service = in_group(self.enterContext(scratch()), "remora", os.getegid())
+        node = self.start(*service, "prlimit", "--nofile=256")  # It allows 16 mounts.
         os.chmod(node.directory, 0o755)
-        os.seteuid(NOBODY)  # The user is in the node's group.
+        os.seteuid(NOBODY)  # The user is in the service's group.
         try:
             api = self.enterContext(node.api())
         finally:

@@ -245,7 +245,7 @@ class Limits(unittest.TestCase):
     @unittest.skipUnless(os.geteuid() == 0, "needs another user")
     def test_the_views_of_one_user(self):
         """Half of all views; who has them all goes on with those, and others open theirs."""
-        with remora.Alone() as node:
+        with remora.Alone("--allow", f"uid:{NOBODY}=v") as node:
             node.cli("volume", "create", "v")
             os.chmod(node.directory, 0o755)
             os.seteuid(NOBODY)

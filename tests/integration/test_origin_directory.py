@@ -327,7 +327,7 @@ class Privacy(Directories):
             node = self.start_alone("--origin-roots", str(self.root), *arguments, prefix=prefix)
             node.cli("volume", "create", "v", "--origin", self.origin.url("personal"))
             self.assertEqual(json.loads(node.cli("refresh", "v", "--json").stdout)["objects"], expected)
-            self.assertEqual(os.stat(node.socket).st_mode & 0o077 == 0, expected == len(files))
+            self.assertEqual(os.stat(node.socket).st_mode & 0o077 == 0, not arguments)
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import unittest
 
+from mountd import in_group
 from mounting import FUSE, mounted
 from remora import REMORA, Api, ApiError, Cluster, free_ports, wait_for
 
@@ -168,6 +169,30 @@ class Policy(unittest.TestCase):
                     self.assertEqual(said.exception.symbol, wanted, method)
             own.commit(view)
             own.call("view.close", view=view)
+
+    def restart_in_group(self, name: str, rules: str = "") -> None:
+        self.node.stop()
+        self.node.arguments[self.node.arguments.index("--allow") + 1] = rules
+        self.node.start(prefix=in_group(self.cluster.directory, name, GROUP)).wait_cluster()
+
+    def test_a_group_that_users_share_gets_nothing(self) -> None:
+        self.restart_in_group("users")
+        self.assertEqual(os.stat(self.node.socket).st_mode & 0o777, 0o600)
+        said = self.cli("cat", "secret", "/file", group=GROUP, check=7).stderr.decode()
+        self.assertIn(f"--allow 'uid:{STRANGER}=*'", said)
+
+        # A rule for somebody else opens the socket to all users.
+        self.restart_in_group("users", f"uid:{STRANGER + 1}=logs")
+        self.cli("cat", "secret", "/file", group=GROUP, check=7)
+
+        self.restart_in_group("users", f"uid:{STRANGER}=*")
+        self.assertEqual(self.cli("cat", "secret", "/file", group=GROUP).stdout, b"secret")
+        self.cli("volume", "delete", "-y", "secret", group=GROUP, check=7)
+
+    def test_the_group_of_the_service_has_full_access(self) -> None:
+        self.restart_in_group("remora")
+        self.cli("volume", "list", check=7)
+        self.cli("volume", "delete", "-y", "secret", group=GROUP)
 
     def test_without_rules_nobody_else_connects(self):
         with Cluster(1) as plain:

@@ -115,7 +115,9 @@ static int explain(int error, const char *path, int wait_ms, char **ret_message)
     case EACCES:
     case EPERM:
         return say(ret_message, REPLICA_E_DENIED,
-                   "this user may not use the socket %s: run as the node's user, or join its group", path);
+                   "this user may not use the socket %s: run as the node's user, or ask that user to "
+                   "add `--allow 'uid:%u=*'` to `remora up`; the service also admits the group remora",
+                   path, (unsigned)geteuid());
     default:
         return say(ret_message, REPLICA_E_UNAVAILABLE, "cannot connect to the node at %s: %s", path,
                    strerror(error));

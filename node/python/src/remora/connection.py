@@ -90,7 +90,9 @@ def _dial(path: str) -> socket.socket:
 
 
 def _explain(path: str, number: int | None, reason: str | None) -> Unavailable:
-    if os.geteuid() == 0 or path != _SYSTEM_SOCKET:
+    if number == errno.EACCES and path != _SYSTEM_SOCKET:
+        advice = f"run as the node's user, or ask that user to add `--allow 'uid:{os.geteuid()}=*'` to `remora up`"
+    elif os.geteuid() == 0 or path != _SYSTEM_SOCKET:
         advice = "start one with `remora up` or remora.up(), or name its socket in REMORA_SOCKET"
     else:
         advice = "it is this machine's node, and `remora status` shows how root starts it or admits this user"

@@ -7,6 +7,7 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <grp.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -33,6 +34,7 @@ _Static_assert(NODE_RULES_MAX <= 8 * sizeof(((struct node_caller *)0)->rules), "
 
 struct node_policy {
     bool certain_user, certain_group; /* nobody else is seen under the node's own number: unmapped.h */
+    bool trusts_group;
     size_t rules_n;
     struct rule rules[NODE_RULES_MAX];
 };
@@ -126,6 +128,12 @@ static void normalize_rules(char *text)
     *out = '\0';
 }
 
+static bool runs_with_service_group(void)
+{
+    const struct group *group = getgrnam(NODE_SERVICE_GROUP);
+    return group != NULL && group->gr_gid == getegid();
+}
+
 int node_policy_parse(const char *text, struct node_policy **ret_policy, char **ret_message)
 {
     struct node_policy *policy = calloc(1, sizeof *policy);
@@ -135,6 +143,7 @@ int node_policy_parse(const char *text, struct node_policy **ret_policy, char **
     if (policy != NULL) {
         policy->certain_user = node_user_is_certain(geteuid());
         policy->certain_group = node_group_is_certain(getegid());
+        policy->trusts_group = runs_with_service_group();
     }
     if (copy != NULL)
         normalize_rules(copy);
@@ -166,6 +175,11 @@ bool node_policy_has_rules(const struct node_policy *policy)
     return policy->rules_n > 0;
 }
 
+bool node_policy_trusts_group(const struct node_policy *policy)
+{
+    return policy->trusts_group;
+}
+
 static bool is_in(gid_t group, const gid_t *groups, size_t n)
 {
     for (size_t i = 0; i < n; i++)
@@ -186,7 +200,7 @@ struct node_caller node_policy_match(const struct node_policy *policy, uid_t uid
 {
     const bool is_user = uid == geteuid() && (vouched || policy->certain_user),
                is_member = is_in(getegid(), groups, groups_n) && (vouched || policy->certain_group);
-    struct node_caller caller = {.own = uid == 0 || is_user || is_member};
+    struct node_caller caller = {.own = uid == 0 || is_user || (is_member && policy->trusts_group)};
     for (size_t i = 0; i < policy->rules_n; i++)
         if (applies_to(&policy->rules[i], uid, groups, groups_n))
             caller.rules |= UINT64_C(1) << i;

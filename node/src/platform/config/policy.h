@@ -1,10 +1,12 @@
 /* policy: which users of this machine may do what through the API socket, by the kernel's word for who they
  * are (SO_PEERCRED).
  *
- * Without a rule, the node's own user, root, and members of the node's group may do everything, and nobody
- * else anything. Rules let others in, each to some volumes:
+ * Without a rule, the node's own user and root may do everything, and nobody else anything. The node's group counts
+ * only if it is the service's group, because on many clusters all users have one primary group. Rules let others in,
+ * each to some volumes:
  *
  *     uid:1000=weights:ro,logs gid:100=*:ro      user 1000 reads weights, reads and writes logs; group 100 reads every volume
+ *     all=hf://org/model                         every user reads the volumes of that URL (grant_word.h)
  *     all=*                                      every user reads and writes every volume
  *
  * In a user namespace the kernel calls everybody 65534 whom the namespace does not map (unmapped.h). If that is
@@ -22,6 +24,8 @@
 
 #define NODE_RULES_MAX        64 /* a bit each of node_caller; more people belong into a group */
 #define NODE_RULE_VOLUMES_MAX 16 /* as many as a credential names */
+
+#define NODE_SERVICE_GROUP "remora" /* as in remora.service and the container image */
 
 enum node_right { NODE_RIGHT_NONE, NODE_RIGHT_READ, NODE_RIGHT_WRITE, NODE_RIGHT_ALL };
 
@@ -48,6 +52,8 @@ int node_policy_parse(const char *text, struct node_policy **ret_policy, char **
 void node_policy_destroy(struct node_policy **policy);
 /* Others than the node's own can be let in: the socket is for everybody to connect to. */
 bool node_policy_has_rules(const struct node_policy *policy);
+/* Whether the node runs with the service's group, whose members then may do everything. */
+bool node_policy_trusts_group(const struct node_policy *policy);
 
 /* groups: primary and supplementary ones. vouched: the kernel let nobody connect but the node's own, by the mode of
  * the socket: then a number that others have, too, can only be theirs. */

@@ -123,7 +123,7 @@ static const struct setting SETTINGS[] = {
 
     {"allow", ALLOW, AT(allow), 0, 0, "RULES",
      "give other local users access to volumes: \"uid:1000=weights:ro,logs gid:100=*:ro\" (default: only the "
-     "node's user and group)"},
+     "node's user, root and the service's group)"},
     {"origin-roots", ROOTS, AT(directories), 0, 0, "DIR[,...]",
      "the directories beneath which this node may read file:// URLs (default: none)"},
     {"origin-private", BOOL, AT(directories.offers_private), 0, 0, NULL,

@@ -13,7 +13,7 @@
 
 struct node_api;
 
-/* Listens at socket_path (mode 0660; its directory is made, mode 0755). A socket left by a node that died
+/* Listens at socket_path (its directory is made, mode 0755). A socket left by a node that died
  * is replaced. Errors: BUSY (somebody answers there), IO, NOMEM; ret_message malloc'ed, returned to the
  * caller. */
 int node_api_new(struct node *node, const char *socket_path, struct node_api **ret_api, char **ret_message);

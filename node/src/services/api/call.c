@@ -670,7 +670,8 @@ void api_call_begin(struct node_api *api, struct api_session *session, uid_t uid
         api_call_fail(call, REPLICA_E_INVALID, "%.*s: no such method; docs/reference/api.md lists them",
                       (int)name_n, name);
     else if (call->method->needs == NODE_RIGHT_ALL && !api_is_own(call))
-        api_call_fail(call, REPLICA_E_DENIED, "%s: only the node's own user, its group and root may do this",
+        api_call_fail(call, REPLICA_E_DENIED,
+                      "%s: only the node's own user, root and the service's group may do this",
                       call->method->name);
     else if (!has_params)
         api_call_fail(call, REPLICA_E_INVALID, "%s: params must be an array of one map", call->method->name);

@@ -99,11 +99,10 @@ static int check_path_right(struct api_call *call)
 {
     if (api_is_own(call))
         return 0;
-    return api_call_fail(
-        call, REPLICA_E_DENIED,
-        "%s: only the node's own user, its group and root may mount; others can mount by themselves and "
-        "pass the descriptor (`remora run`)",
-        call->method->name);
+    return api_call_fail(call, REPLICA_E_DENIED,
+                         "%s: only the node's own user, root and the service's group may mount; others can "
+                         "mount by themselves and pass the descriptor (`remora run`)",
+                         call->method->name);
 }
 
 /* Whether the caller has mounted that path. Anybody can give a lent view the path of another user's mount, so

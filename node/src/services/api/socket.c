@@ -129,8 +129,7 @@ static int clear_path(const struct sockaddr_un *address, char **ret_message)
     return 0;
 }
 
-/* The members of the node's group are its operators. A node that offers its user's private files without
- * having been told to must therefore keep them out. */
+/* The mode decides who can connect. The policy then decides what each caller may do. */
 static mode_t choose_mode(const struct node_api *api)
 {
     const struct node_config *config = node_get_config(api->node);
@@ -138,9 +137,15 @@ static mode_t choose_mode(const struct node_api *api)
 
     if (node_policy_has_rules(api->policy))
         return 0666;
+
+    /* The node offers its user's private files without having been told to, so even the service's group stays out. */
     if (access.roots[0] != '\0' && access.offers_private && !config->directories.offers_private)
         return 0600;
-    return 0660;
+
+    /* The CSI driver, whose node has a mount helper, is root without capabilities. It can connect only through the group. */
+    if (node_policy_trusts_group(api->policy) || config->mountd != NULL)
+        return 0660;
+    return 0600;
 }
 
 static int prepare_socket(const char *path, struct sockaddr_un *ret_address, char **ret_message)
@@ -296,7 +301,7 @@ int api_socket_new(struct node_api *api, const char *path, void (*welcome)(struc
     sockets->api = api;
     sockets->welcome = welcome;
 
-    /* A runtime directory keeps the user's group out, so the alternative in /tmp must do the same. */
+    /* A runtime directory keeps all other users out, so the alternative in /tmp must do the same. */
     add_listener(sockets, path, choose_mode(api));
     if (socket_path_alternative(path, alternative, sizeof alternative))
         add_listener(sockets, alternative, 0600);
@@ -348,6 +353,8 @@ void api_socket_accept(struct api_sockets *sockets)
 
 bool api_socket_is_private(const struct api_sockets *sockets)
 {
+    const mode_t strangers = node_policy_trusts_group(sockets->api->policy) ? S_IRWXO : S_IRWXG | S_IRWXO;
+
     for (size_t i = 0; i < sockets->n; i++) {
         const struct listener *listener = &sockets->listeners[i];
         struct stat status;
@@ -357,7 +364,7 @@ bool api_socket_is_private(const struct api_sockets *sockets)
 
         const bool is_known = stat_own_file(listener, &status) ||
                               (listener->file_fd >= 0 && fstat(listener->file_fd, &status) == 0);
-        if (!is_known || (status.st_mode & S_IRWXO) != 0)
+        if (!is_known || (status.st_mode & strangers) != 0)
             return false;
     }
     return true;

@@ -22,7 +22,7 @@ void api_socket_destroy(struct api_sockets **sockets);
 void api_socket_tick(struct api_sockets *sockets);
 /* Accepts the connections that are waiting. */
 void api_socket_accept(struct api_sockets *sockets);
-/* Whether the kernel admits only the node's user and group. */
+/* Whether the kernel admits only callers that the policy trusts without a rule. */
 bool api_socket_is_private(const struct api_sockets *sockets);
 
 #endif

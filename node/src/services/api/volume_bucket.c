@@ -29,9 +29,10 @@ int api_volume_bucket_need_operator(struct api_call *call)
 {
     if (api_is_own(call))
         return 0;
-    return api_call_fail(call, REPLICA_E_DENIED,
-                         "user %u may not choose a bucket; only the node's own user, its group and root may",
-                         (unsigned)call->uid);
+    return api_call_fail(
+        call, REPLICA_E_DENIED,
+        "user %u may not choose a bucket; only the node's own user, root and the service's group may",
+        (unsigned)call->uid);
 }
 
 /* parent has n bytes. */

@@ -44,7 +44,7 @@ static void test_without_rules_only_its_own(void **state)
     assert_false(node_policy_has_rules(policy));
     assert_false(node_policy_admits(&caller));
     caller = node_policy_match(policy, STRANGER, own, 2, false);
-    assert_true(caller.own);
+    assert_int_equal(caller.own, node_policy_trusts_group(policy));
     caller = node_policy_match(policy, 0, &strange, 1, false);
     assert_true(caller.own);
     caller = node_policy_match(policy, geteuid(), &strange, 1, false);

@@ -45,7 +45,7 @@ static void check_policy(void)
     caller = node_policy_match(policy, geteuid(), &own, 1, false);
     expect(!caller.own && !node_policy_admits(&caller));
     expect(node_policy_match(policy, geteuid(), &other, 1, true).own);
-    expect(node_policy_match(policy, geteuid() + 1, &own, 1, true).own);
+    expect(!node_policy_match(policy, geteuid() + 1, &own, 1, true).own);
     expect(!node_policy_match(policy, geteuid() + 1, &other, 1, true).own);
     node_policy_destroy(&policy);
 }

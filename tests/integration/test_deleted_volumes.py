@@ -94,7 +94,7 @@ class Freeing(unittest.TestCase):
             node.cli("volume", "undelete", "other")
             self.assertEqual(len(cat(node, "other", "/f")), MIB)
 
-    def test_a_credential_frees_only_what_it_may_write(self):
+    def test_a_cache_frees_nothing(self):
         with remora.Cluster(1) as cluster:
             key = os.path.join(cluster.directory, "team.key")
             remora.run("keygen", "--from", cluster.key, "--role", "cache", "--volume", "ours", "--volume", "models:ro", key, check=True)
@@ -105,8 +105,8 @@ class Freeing(unittest.TestCase):
             team.wait_cluster()
             remora.wait_for("the cache has the registry", lambda: deleted(team) == ["models", "ours"])
 
-            team.cli("volume", "gc", "--deleted", "-y", check=7)
-            self.assertEqual(deleted(cluster[1]), ["models", "theirs"])
+            self.assertIn(b"run the command on a storage node", team.cli("volume", "gc", "--deleted", "-y", check=7).stderr)
+            self.assertEqual(deleted(cluster[1]), ["models", "ours", "theirs"])
 
     @needs_previous
     def test_the_previous_release_frees_a_volume_too(self):

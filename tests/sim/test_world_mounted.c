@@ -272,7 +272,7 @@ static void a_snapshot_yields_only_to_a_commit_that_would_be_refused(void **stat
     const struct replica_content_id shown = begin_nearly_full(&three, 6);
     (void)publish(&three, "fits", 3);
     const struct gossip_peer_request freeing = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = three.volume};
-    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, WRITER, &freeing)), 0);
+    assert_int_equal(world_call_wait(three.world, world_call_request(three.world, 0, &freeing)), 0);
     assert_int_equal(copies(&three, &shown), VOTERS);
 
     /* The server goes on asking for the lease, which must not bring the data back. */

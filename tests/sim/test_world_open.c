@@ -112,7 +112,7 @@ static struct gossip_space_voter ask_voters(struct test_three *three, enum gossi
 {
     const struct gossip_peer_request request = {
         .kind = kind, .volume = three->volume, .path = {holder, strlen(holder)}};
-    struct world_call *call = world_call_request(three->world, WRITER, &request);
+    struct world_call *call = world_call_request(three->world, 0, &request);
     struct gossip_space_voter voter;
     assert_int_equal(world_call_wait(three->world, call), 0);
     memcpy(&voter, world_call_answer(call)->data, sizeof voter);

@@ -16,6 +16,8 @@
 
 enum { WRITER = VOTERS, SERVER, NODES };
 
+static const struct gossip_principal FULL = {.role = GOSSIP_ROLE_VOTER, .every_volume = true};
+
 static uint8_t bytes[SIZE];
 
 static void set_volume(struct test_three *three, struct gossip_settings settings)
@@ -103,6 +105,8 @@ static size_t copies(const struct test_three *three, unsigned fill)
 static void request(struct test_three *three, size_t node, enum gossip_peer_request_kind kind)
 {
     const struct gossip_peer_request request = {.kind = kind, .volume = three->volume};
+    if (kind == GOSSIP_PEER_FREE_HISTORY)
+        world_set_principal(three->world, node, &FULL);
     assert_int_equal(world_call_wait(three->world, world_call_request(three->world, node, &request)), 0);
 }
 
@@ -224,6 +228,23 @@ static void a_volume_without_the_setting_keeps_its_history(void **state)
     assert_int_equal(copies(&three, 4), 0);
     assert_int_equal(copies(&three, 5), VOTERS);
     assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
+    end(&three);
+}
+
+/* The cache sends the request, as one of 0.7 does. */
+static void voters_free_no_history_for_a_cache(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, 4, NODES, VOTERS);
+    rotate(&three, 0, 5);
+
+    const struct gossip_peer_request freeing = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = three.volume};
+    (void)world_call_wait(three.world, world_call_request(three.world, WRITER, &freeing));
+    assert_int_equal(copies(&three, 0), VOTERS);
+
+    request(&three, WRITER, GOSSIP_PEER_FREE_HISTORY);
+    assert_int_equal(copies(&three, 0), 0);
     end(&three);
 }
 
@@ -428,6 +449,7 @@ static void waiting_requests_share_one_run(void **state)
     rotate(&three, 0, 5);
     const struct gossip_peer_request freeing = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = three.volume};
     const uint64_t began_ms = world_now(three.world);
+    world_set_principal(three.world, WRITER, &FULL);
     for (size_t i = 0; i < 8; i++)
         calls[i] = world_call_request(three.world, WRITER, &freeing);
     for (size_t i = 0; i < 8; i++)
@@ -673,6 +695,7 @@ int main(void)
         cmocka_unit_test(a_view_of_a_commit_keeps_what_it_shows_and_nothing_else),
         cmocka_unit_test(a_refusal_names_the_views_that_hold_the_space),
         cmocka_unit_test(a_volume_without_the_setting_keeps_its_history),
+        cmocka_unit_test(voters_free_no_history_for_a_cache),
         cmocka_unit_test(a_lost_version_stays),
         cmocka_unit_test(what_a_view_has_committed_itself_goes_last),
         cmocka_unit_test(an_uncommitted_rename_keeps_its_data_across_reloads),

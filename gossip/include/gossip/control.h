@@ -122,6 +122,7 @@ struct gossip_control_options {
     uint32_t request_ms;
     /* A deleted volume expires after this; GOSSIP_DELETED_KEPT_MS. All members must agree, so only simulations change it. */
     uint64_t deleted_kept_ms;
+    uint64_t default_history_ms;  /* the longest that this node keeps by default; from gossip_peer_options */
     struct replica_secret secret; /* the store's; from gossip_peer_options */
 };
 void gossip_control_options_default(struct gossip_control_options *options);

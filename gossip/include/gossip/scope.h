@@ -19,6 +19,12 @@ bool gossip_scope_may_store(const struct gossip_member *member, const struct rep
                             const struct gossip_volume *volume);
 bool gossip_scope_requires_encryption(const struct gossip_volume *volume);
 
+/* Whether the principal has a full credential: the cluster key, or a voter's credential for all volumes. */
+bool gossip_scope_is_full(const struct gossip_principal *principal);
+/* For messages, after "ACTION ". */
+#define GOSSIP_SCOPE_NOT_FULL                                                                                \
+    "needs a full credential, which this node lacks; run the command on a storage node"
+
 bool gossip_scope_confines(const struct gossip_principal *principal);
 
 /* The volume as the principal may see it: the volume itself, or a placeholder without its name and bucket, which is written to

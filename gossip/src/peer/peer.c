@@ -364,6 +364,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     int rv = gossip_member_new(&options->member, options->directory, &options->self, options->join,
                                options->join_n, options->seed, &peer->member);
     control.secret = options->secret;
+    control.default_history_ms = options->replication.history_ms;
     if (rv == 0)
         rv = peer_addresses_recall(peer);
     if (rv == 0)

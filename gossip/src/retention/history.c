@@ -6,6 +6,7 @@
 #include "retention/retention.h"
 
 #include "gossip/access.h"
+#include "gossip/scope.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
 #include "volume/quorum/reader/quorum_cut.h"
@@ -211,9 +212,13 @@ static int receive_question(void *context, const struct gossip_message *message,
     if (!gossip_rpc_permits(retention->rpc, message->from, &volume->id,
                             frees || breaks ? GOSSIP_RPC_MAY_WRITE : GOSSIP_RPC_MAY_READ))
         return REPLICA_E_DENIED;
+
+    /* Freed versions cannot be restored. A cache of 0.7 asks in good faith, so it is ignored and not accused. */
+    const bool is_permitted =
+        !frees || gossip_scope_is_full(message->from) || REPLICA_MUTANT(CACHE_FREES_HISTORY);
     if ((frees || breaks) &&
         gossip_access_check_request(retention->control, &volume->id, &message->from->store,
-                                    breaks ? "break_lease" : "free_history", true) != 0)
+                                    breaks ? "break_lease" : "free_history", is_permitted) != 0)
         return 0;
     if (frees && awaits_map(retention))
         return 0; /* The asker reports a silent voter. */

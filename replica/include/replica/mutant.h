@@ -589,6 +589,8 @@
     X(QUOTA_COUNTS_ASIDE, "files that were set aside do not count against a quota")                          \
     X(QUOTA_OFFER_FREES_HISTORY, "no history is freed for data that a quota has not admitted")               \
     X(QUOTA_HISTORY_BY_AGE, "a full voter first frees history that is larger than its volume's quota")       \
+    X(CACHE_ENDS_RECOVERY, "only a full credential frees a deleted volume or shortens the history")          \
+    X(CACHE_FREES_HISTORY, "only a full credential frees the history")                                       \
     X(QUOTA_SET_BY_WRITER, "only an operator changes a quota")
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \

@@ -107,14 +107,20 @@ bool work_add_volume(struct run *run, size_t at)
     return true;
 }
 
+/* Only a full credential may end the chance of recovery, so a founder acts for a cache. */
+static size_t choose_operator(const struct run *run, size_t node)
+{
+    return node % (size_t)run->plan->settings[SETTING_FOUNDERS];
+}
+
 static void free_history(struct run *run, size_t node, const struct replica_id *id)
 {
     const struct replica_view *view = world_view_find(run->world, node, id);
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY};
-    if (view == NULL)
+    if (view == NULL || !world_node_is_up(run->world, choose_operator(run, node)))
         return;
     request.volume = replica_view_info(view)->options.volume;
-    (void)world_call_request(run->world, node, &request);
+    (void)world_call_request(run->world, choose_operator(run, node), &request);
 }
 
 /* The registry */
@@ -176,8 +182,10 @@ static void erase(struct run *run, size_t node, size_t at)
 
 static void free_deleted(struct run *run, size_t node, size_t at)
 {
-    const struct gossip_control *control = gossip_peer_control(world_peer(run->world, node));
+    if (!world_node_is_up(run->world, node))
+        return;
 
+    const struct gossip_control *control = gossip_peer_control(world_peer(run->world, node));
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
         if (!volume->deleted || strcmp(volume->name, names[at]) != 0)
@@ -427,7 +435,7 @@ void work_begin(struct run *run, size_t at)
         attach(run, node, volume);
         break;
     case STEP_FREE_DELETED:
-        free_deleted(run, node, volume);
+        free_deleted(run, choose_operator(run, node), volume);
         break;
     case STEP_ERASE:
         erase(run, node, volume);

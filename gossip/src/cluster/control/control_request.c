@@ -10,6 +10,7 @@
 #include "cluster/control/control.h"
 #include "cluster/control/control_origin.h"
 #include "gossip/answer.h"
+#include "gossip/scope.h"
 #include "replica/array.h"
 #include "replica/mutant.h"
 
@@ -551,7 +552,7 @@ static bool may_set_safeguards(const struct gossip_principal *from, const struct
 {
     return proposal->kind != CONTROL_SET ||
            (proposal->settings.safeguards_on | proposal->settings.safeguards_off) == 0 ||
-           (from->role == GOSSIP_ROLE_VOTER && from->every_volume);
+           gossip_scope_is_full(from);
 }
 
 /* A quota protects other volumes from the writers of this one, so these must not be able to escape it.
@@ -561,16 +562,12 @@ static bool respects_quota(const struct gossip_principal *from, const struct con
 {
     const struct gossip_settings *settings = &proposal->settings;
 
-    if ((from->role == GOSSIP_ROLE_VOTER && from->every_volume) || REPLICA_MUTANT(QUOTA_SET_BY_WRITER))
+    if (gossip_scope_is_full(from) || REPLICA_MUTANT(QUOTA_SET_BY_WRITER))
         return true;
     if (proposal->kind == CONTROL_SET && settings->has_quota)
         return false;
     if (volume == NULL || volume->quota == 0)
         return true;
-
-    /* The quota does not count history, which full voters must therefore be able to free. */
-    if (proposal->kind == CONTROL_SET)
-        return !settings->has_frees_history || settings->frees_history;
 
     /* The name would be free for a volume without a quota. A credential for all volumes can create one anyway. */
     if (proposal->kind == CONTROL_DELETE || proposal->kind == CONTROL_RENAME)
@@ -578,14 +575,49 @@ static bool respects_quota(const struct gossip_principal *from, const struct con
     return true;
 }
 
-/* Freeing a deleted volume starts its scheduled erasure, which only a voter's credential may order. */
-static bool may_start_erasure(const struct gossip_principal *from, const struct control_proposal *proposal,
-                              const struct gossip_volume *volume)
+/* Whether the settings could make a version of the volume expire sooner. */
+static bool shortens_history(const struct gossip_control *control, const struct gossip_settings *settings,
+                             const struct gossip_volume *volume)
 {
-    if (proposal->kind != CONTROL_FREE || volume == NULL ||
-        volume->bucket.erasure != GOSSIP_ERASURE_SCHEDULED)
+    /* On, it lets a full voter free the history. Off, it reduces the default retention of a large history to an hour. */
+    if (settings->has_frees_history && settings->frees_history != volume->frees_history)
         return true;
-    return from->role == GOSSIP_ROLE_VOTER;
+    if (!settings->has_history || settings->history_ms == volume->history_ms)
+        return false;
+
+    /* The default depends on the size of the history and on each voter's settings, so it guarantees no time. */
+    if (settings->history_ms == GOSSIP_HISTORY_DEFAULT)
+        return true;
+    if (volume->history_ms == GOSSIP_HISTORY_DEFAULT)
+        return settings->history_ms < control->options.default_history_ms;
+    return settings->history_ms < volume->history_ms;
+}
+
+/* Whether the proposal could take away the chance to undo a deletion or an overwrite. */
+static bool ends_recovery(const struct gossip_control *control, const struct control_proposal *proposal)
+{
+    if (proposal->kind == CONTROL_FREE)
+        return true;
+
+    /* Deleted volumes with such names expire early if the registry fills up, which any cache can cause. */
+    if (proposal->kind == CONTROL_RENAME)
+        return strncmp(proposal->new_name, GOSSIP_PVC_PREFIX, strlen(GOSSIP_PVC_PREFIX)) == 0;
+
+    if (proposal->kind != CONTROL_SET ||
+        !(proposal->settings.has_history || proposal->settings.has_frees_history))
+        return false;
+
+    /* The id decides, because a rename that is not yet applied may give the name to another volume. */
+    const struct gossip_volume *volume = gossip_control_volume(control, &proposal->volume);
+    return volume == NULL || shortens_history(control, &proposal->settings, volume);
+}
+
+/* A cache's token is pasted on many machines, so what it does must remain recoverable. */
+static bool respects_recovery(const struct gossip_control *control, const struct gossip_principal *from,
+                              const struct control_proposal *proposal)
+{
+    return gossip_scope_is_full(from) || !ends_recovery(control, proposal) ||
+           REPLICA_MUTANT(CACHE_ENDS_RECOVERY);
 }
 
 static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
@@ -632,7 +664,7 @@ static bool admit_proposal(const struct gossip_control *control, const struct go
     const char *action =
         proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
     const bool is_permitted = may_propose(from, proposal) && respects_quota(from, proposal, volume) &&
-                              may_start_erasure(from, proposal, volume) &&
+                              respects_recovery(control, from, proposal) &&
                               control_origin_may_propose(&control->registry, from, proposal);
     if (volume == NULL || action == NULL)
         return is_permitted;

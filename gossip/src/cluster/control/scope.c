@@ -27,6 +27,11 @@ bool gossip_scope_may_store(const struct gossip_member *member, const struct rep
            (gossip_member_find(member, store, &record) && (record.features & GOSSIP_MEMBER_ENCRYPTED) != 0);
 }
 
+bool gossip_scope_is_full(const struct gossip_principal *principal)
+{
+    return principal->role == GOSSIP_ROLE_VOTER && principal->every_volume;
+}
+
 bool gossip_scope_confines(const struct gossip_principal *principal)
 {
     return principal->role != GOSSIP_ROLE_VOTER && !principal->every_volume;

@@ -1,4 +1,5 @@
 /* Listening, who may connect, and what exists per connection. */
+#include "gossip/scope.h"
 #include "services/api/api_internal.h"
 #include "services/api/audit.h"
 #include "services/api/fs_intake.h"
@@ -66,6 +67,16 @@ bool api_is_own(const struct api_call *call)
 
     assert(call->session != NULL); /* the node's other calls need not ask */
     return call->session->caller.own && !call->session->caller.lent;
+}
+
+int api_need_full_credential(struct api_call *call, const char *action)
+{
+    struct gossip_principal own;
+
+    node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
+    if (gossip_scope_is_full(&own))
+        return 0;
+    return api_call_fail(call, REPLICA_E_DENIED, "%s " GOSSIP_SCOPE_NOT_FULL, action);
 }
 
 struct replica_contents *api_contents(const struct api_call *call)

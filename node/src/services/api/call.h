@@ -162,7 +162,9 @@ struct api_call {
 /* api.c */
 /* What the caller may do; of a call that runs. */
 bool api_may(const struct api_call *call, const char *volume, enum node_right right);
-bool api_is_own(const struct api_call *call); /* the node's own user, root or its group */
+bool api_is_own(const struct api_call *call); /* the node's own user, root or the service's group */
+/* Returns 0 if the node has a full credential, or else answers the call. The voters check this too. */
+int api_need_full_credential(struct api_call *call, const char *action);
 struct node *api_node(const struct node_api *api);
 const struct gossip_peer *api_peer(const struct api_call *call);
 struct replica_contents *api_contents(const struct api_call *call);

@@ -133,6 +133,9 @@ static void reply_changed(struct api_call *call)
             call, call->code,
             "this node's credential may not erase the volume \"%s\"; use a node that has the cluster key",
             name);
+    else if (call->code == REPLICA_E_DENIED &&
+             strncmp(naming->new_name, GOSSIP_PVC_PREFIX, strlen(GOSSIP_PVC_PREFIX)) == 0)
+        api_call_fail(call, call->code, "giving a volume the name of a claim " GOSSIP_SCOPE_NOT_FULL);
     else if (call->code == REPLICA_E_DENIED && volume != NULL && volume->quota != 0)
         api_call_fail(call, call->code,
                       "this node's credential may not rename or delete \"%s\", which has a quota; run the "
@@ -383,6 +386,8 @@ void api_volume_free_deleted(struct api_call *call)
     API_TASK (call) {
         if (API_PARAMS(call, API_NAME("name", naming->name, sizeof naming->name, API_REQUIRED),
                        API_ID("id", &naming->id, API_REQUIRED)) != 0)
+            return;
+        if (api_need_full_credential(call, "freeing a deleted volume") != 0)
             return;
 
         API_AWAIT(call, api_request_await(

@@ -75,6 +75,9 @@ void api_volume_free_history(struct api_call *call)
 {
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FREE_HISTORY, .volume = call->volume_id};
     API_TASK (call) {
+        if (api_need_full_credential(call, "freeing the history") != 0)
+            return;
+
         /* The voters wait for the commits that this node has, so that everything deleted before the call counts. */
         API_AWAIT(call, api_volume_refresh(call, GOSSIP_RELOAD_QUORUM));
         if (call->code == REPLICA_E_UNAVAILABLE)

@@ -517,14 +517,6 @@ static void purge_leftovers(struct api_call *call)
     }
 }
 
-/* The voters check this too. */
-static bool may_purge(const struct api_call *call, const struct gossip_volume *volume)
-{
-    struct gossip_principal principal;
-    node_keyring_principal(node_get_keyring(api_node(call->api)), &principal);
-    return principal.role == GOSSIP_ROLE_VOTER && gossip_principal_may(&principal, volume->name, true);
-}
-
 static int read_purging(struct api_call *call, struct purging *purging)
 {
     const struct gossip_volume *volume = api_call_volume(call);
@@ -538,11 +530,8 @@ static int read_purging(struct api_call *call, struct purging *purging)
         return api_call_fail(call, REPLICA_E_INVALID,
                              "/%s cannot be purged; name a file or a directory in the volume",
                              purging->path.text);
-    if (!may_purge(call, volume))
-        return api_call_fail(
-            call, REPLICA_E_DENIED,
-            "this node's credential may not purge in volume %s; purge on one of its storage nodes",
-            volume->name);
+    if (api_need_full_credential(call, "a purge") != 0)
+        return REPLICA_E_DENIED;
     purging->home = volume->id;
     strcpy(purging->tree.message.text, "purge");
     return 0;

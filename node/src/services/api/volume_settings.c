@@ -1,5 +1,6 @@
 /* The settings of a volume: volume.set, and the same parameters in volume.create. */
 #include "gossip/origin.h"
+#include "gossip/scope.h"
 #include "replica/quota.h"
 #include "services/api/feature.h"
 #include "services/api/methods.h"
@@ -152,6 +153,9 @@ void api_volume_set(struct api_call *call)
                           "this node's credential may not change the quota of \"%s\"; run the command on a "
                           "storage node",
                           call->volume_name);
+        else if (call->code == REPLICA_E_DENIED &&
+                 (api_params_has(call, "history_ms") || api_params_has(call, "free_history")))
+            api_call_fail(call, call->code, "a change that can shorten the history " GOSSIP_SCOPE_NOT_FULL);
         else if (call->code == REPLICA_E_DENIED)
             api_call_fail(call, call->code, "this node's credential may not change the volume \"%s\"",
                           call->volume_name);

@@ -53,7 +53,6 @@ static void a_writer_cannot_escape_the_quota(void **state)
     /* Not even a cache's credential for all volumes may change it. */
     writer->role = GOSSIP_ROLE_CACHE;
     assert_int_equal(set_quota(net, CACHE, 0 /* none */), REPLICA_E_DENIED);
-    assert_int_equal(set(net, CACHE, (struct gossip_settings){.has_frees_history = true}), REPLICA_E_DENIED);
 
     writer->every_volume = false;
     writer->volumes_n = 2;

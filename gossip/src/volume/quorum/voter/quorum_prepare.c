@@ -426,7 +426,7 @@ static int advance_prepare(struct gossip_quorum *quorum, struct attached_volume 
     if (rv == 0 && touches_forbidden(prepare))
         rv = REPLICA_E_READONLY;
     if (rv == 0)
-        rv = quorum_origin_check(volume, &prepare->closure, prepare->may_purge);
+        rv = quorum_origin_check(volume, &prepare->closure, prepare->may_list);
     if (rv == 0 && replica_closure_is_filled(&prepare->closure))
         rv = check_limit(quorum, attached, volume, prepare, update);
     if (rv == 0 && replica_closure_is_filled(&prepare->closure) && !prepare->has_stamp &&
@@ -578,7 +578,8 @@ static int start_prepare(struct gossip_quorum *quorum, struct attached_volume *a
     }
     prepare->role = role;
     prepare->has_stamp = asked->has_stamp;
-    prepare->may_purge = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER;
+    prepare->may_list = role == COMMIT_PLAIN && event->message.from->role == GOSSIP_ROLE_VOTER;
+    prepare->may_purge = prepare->may_list && gossip_scope_is_full(event->message.from);
     prepare->origin = *origin;
     prepare->report_at_ms = 0;
     rv = advance_prepare(quorum, attached, volume, prepare, time, update);

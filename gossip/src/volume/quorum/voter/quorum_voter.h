@@ -51,7 +51,8 @@ struct prepare {
     struct quota_wait *quota;          /* quorum_quota.c; NULL: within the quota */
     enum commit_role role;
     bool has_stamp;
-    bool may_purge; /* It is a plain commit, and its writer has a voter's credential. */
+    bool may_list;  /* It is a plain commit, and its writer has a voter's credential. */
+    bool may_purge; /* That credential is also for all volumes. */
     bool done;
 };
 

@@ -170,7 +170,7 @@ class NewUser(unittest.TestCase):
         self.assertIn(hashlib.sha256(weights).hexdigest(), machine.run(SERVE))
 
     def add_rented_machine(self) -> None:
-        token = self.first.run(INVITE).split()[-1]
+        token = self.first.run(INVITE).splitlines()[-1].split()[1]
         self.assertIn("this machine is in the cluster", self.rented.run(JOIN.replace("TOKEN", token)))
 
     def resume(self, machine: containers.Machine, from_step: int, to_step: int) -> None:

@@ -25,7 +25,7 @@ FIFREEZE = 0xC0045877
 
 def invitation(output: str) -> str:
     """Returns the line that `remora invite` has printed."""
-    found = re.search(r"^remora up --join \S+$", output, re.MULTILINE)
+    found = re.search(r"^echo \S+ \| remora up --join -$", output, re.MULTILINE)
     assert found is not None, "the invitation has no line to run"
     return found[0]
 

@@ -164,7 +164,7 @@ class Operation:
 
         commands = advice.find(result.output, "is gone")
         assert commands, f"the token admits nobody, and no command is named:\n{result.output}"
-        token = self.fleet.line_for_caches.split()[-1]
+        token = self.fleet.line_for_caches.split()[1]
         renewed = self.fleet.members[0].run(commands[0].replace("TOKEN", token))
         cache.run(f"{invitation(renewed)} {SCALED}")
         return cache

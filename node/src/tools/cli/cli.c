@@ -262,15 +262,37 @@ static int refuse_arguments(int argc, char **argv, const char *message)
     for (int i = 1; quotes_prefix && i < argc; i++)
         if (token_word_is_in(argv[i]))
             return cli_fail(CLI_REFUSED,
-                            "unexpected token; to join its cluster, run `remora up --join TOKEN`");
+                            "unexpected token; to join its cluster, run `echo TOKEN | remora up --join -`");
     return cli_fail(CLI_REFUSED, "%s", message);
+}
+
+/* All users can read /proc/PID/cmdline, which shows the present bytes of the original arguments. So an argument with a
+ * token moves to a copy, which lasts as long as the process. */
+static int hide_tokens(int argc, char **argv)
+{
+    for (int i = 1; i < argc; i++) {
+        char *token = strstr(argv[i], TOKEN_WORD_PREFIX);
+        if (token == NULL || !token_word_is_in(token))
+            continue;
+
+        char *copy = strdup(argv[i]);
+        if (copy == NULL)
+            return cli_no_memory();
+        memset(token, 'x', strlen(token));
+        argv[i] = copy;
+    }
+    return 0;
 }
 
 int cli_main(int argc, char **argv)
 {
     struct cli cli = {.verbs = CLI_VERBS, .verbs_n = CLI_VERBS_N};
     char message[CLI_MESSAGE_MAX];
-    int code;
+
+    int code = hide_tokens(argc, argv);
+    if (code != 0)
+        return code;
+
     signal(SIGINT, exit_at_once);
     signal(SIGTERM, exit_at_once);
     if (signal(SIGHUP, exit_at_once) == SIG_IGN) /* under nohup */

@@ -13,8 +13,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define JOIN_COMMAND "remora up --join "
-
 /* A node that has just restarted learns its peers again within a few round trips. */
 #define MEMBERS_MS      3000
 #define MEMBERS_POLL_MS 50
@@ -222,7 +220,9 @@ static void tell_permissions(const struct invite *invite, const struct node_key_
         cli_say(
             cli,
             "This token admits caches. Anyone who has it can read, write, create and delete all volumes,\n"
-            "and invite other caches. Caches add no redundancy; `remora invite --storage` does.");
+            "and invite other caches. It cannot free their history, or what `remora volume undelete` "
+            "restores.\n"
+            "Caches add no redundancy; `remora invite --storage` does.");
     } else if (invite->wanted.volumes_n == 0) {
         cli_say(cli, "This token admits caches. Anyone who has it can use the same volumes as its issuer.");
     } else {
@@ -279,8 +279,12 @@ static void print_token(struct invite *invite)
     tell_permissions(invite, credential);
     cli_say(cli, "Keep it secret. To end it and its machines: remora key revoke %s", id);
     tell_addresses(invite);
-    cli_say(cli, "\nRun this on each new machine:\n");
-    printf(JOIN_COMMAND "%s\n", token);
+    cli_say(
+        cli,
+        "\nRun this on each new machine. For a service, pipe it into `sudo remora up --system --join -`.\n");
+
+    /* Every shell has `echo` built in, so no process gets the token as an argument, not even sudo. */
+    printf("echo %s | remora up --join -\n", token);
 }
 
 /* The command */

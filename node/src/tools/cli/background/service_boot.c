@@ -26,10 +26,11 @@ static int choose_boot_options(const struct background_state *state, struct back
 
     /* As for the image of a node that was in no cluster. Only an operator may begin a new one. */
     if (!background_options_has(options, "data"))
-        return cli_fail(CLI_REFUSED,
-                        "this machine has no options in %s; run `remora up --join TOKEN`, or `remora up` for "
-                        "a cluster of its own",
-                        state->directory);
+        return cli_fail(
+            CLI_REFUSED,
+            "this machine has no options in %s; run `remora up --join -` with a token, or `remora up` for "
+            "a cluster of its own",
+            state->directory);
     return background_continuity_avoid_store(state, &none, options);
 }
 

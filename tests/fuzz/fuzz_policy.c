@@ -24,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     if (rv == 0 && strstr(text, "4000000001") == NULL && strstr(text, "all") == NULL) {
         struct node_caller caller = node_policy_match(policy, 4000000001u, GROUPS, 1, false);
         assert(!node_policy_admits(&caller));
-        assert(node_policy_right(policy, &caller, "v") == NODE_RIGHT_NONE);
+        assert(node_policy_right(policy, &caller, "v", "") == NODE_RIGHT_NONE);
     }
     node_policy_destroy(&policy);
     free(message);

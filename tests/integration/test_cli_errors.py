@@ -160,7 +160,7 @@ class Usage(Errors):
         self.fails(2, "needs a --role", "keygen", self.path("k"), "--from", key)
         self.fails(2, 'not "boss"', "keygen", self.path("k"), "--from", key, "--role", "boss")
         for volume in "a/b", "..", ".:ro":
-            self.fails(2, f'"{volume}" is neither NAME', "keygen", self.path("k"), "--from", key, "--role", "cache", "--volume", volume)
+            self.fails(2, f'"{volume}": it is neither NAME', "keygen", self.path("k"), "--from", key, "--role", "cache", "--volume", volume)
         for date in ("tomorrow", "2099-02-30"):
             self.fails(2, f'not "{date}"', "keygen", self.path("k"), "--from", key, "--role", "cache", "--expires", date)
         self.fails(1, "neither a cluster key nor a credential", "keygen", self.path("k"), "--from", self.path("junk", "junk\n"), "--role", "cache")

@@ -1,14 +1,17 @@
 """Only an operator decides what the nodes' credentials read. The bucket and the Hub record every request."""
+import functools
 import os
 import re
 import shutil
 import subprocess
 import unittest
+from collections.abc import Callable
 
 import buckets
 import hub_server
 import remora
 from csi import MANY_WRITERS, NEEDS, Failure, Machine
+from mounting import FUSE
 from origins import TOKEN, OriginCluster
 from queries import ask, origins_of
 from shared_mounts import at_once, read
@@ -112,8 +115,64 @@ class Access(unittest.TestCase):
             self.assertIn(b"--data-plain", plain[1].cli("mount", "s3://bucket/open", self.top, check=2).stderr)
 
 
+@unittest.skipUnless(os.geteuid() == 0, "only root can become another user")
+class UrlGrants(unittest.TestCase):
+    """Each grant names s3://bucket/open, and the cluster also has a volume for the whole bucket."""
+
+    def setUp(self) -> None:
+        self.cluster = self.enterContext(OriginCluster(1, ["--allow", f"uid:{READER}=s3://bucket/open/"]))
+        fill(self.cluster)
+        self.cluster.create("whole", url="s3://bucket")
+        self.cluster.create("sibling", url="s3://bucket/open-secret")
+
+    def check_confined(self, run: Callable[..., subprocess.CompletedProcess[bytes]]) -> None:
+        self.assertEqual(run("cat", "s3://bucket/open/inner/f").stdout, b"inner")
+        for words in ("s3://bucket/secret/f",), ("s3://bucket/open-secret/f",), ("whole", "open/f"), ("sibling", "f"):
+            refused = run("cat", *words)
+            self.assertEqual((refused.returncode != 0, refused.stdout), (True, b""), words)
+
+    def test_an_invitation_gives_its_url_a_volume(self) -> None:
+        home = {"HOME": self.cluster.directory, "XDG_STATE_HOME": self.cluster.directory, "REMORA_SOCKET": self.cluster[1].socket}
+        line = remora.run("invite", "--volume", "s3://bucket/open", env={**os.environ, **home}, check=True).stdout
+        with open(os.open(key := f"{self.cluster.directory}/token", os.O_WRONLY | os.O_CREAT, 0o600), "wb") as file:
+            file.write(line.split()[1])
+
+        cache = self.cluster.add_cache("invited", key=key)
+        self.check_confined(functools.partial(cache.cli, check=None))
+        self.assertIn(b"s3://bucket/open", self.cluster[1].cli("key", "list").stdout)
+        if FUSE:
+            top = f"{self.cluster.directory}/top"
+            self.assertEqual(cache.cli("run", "-v", f"s3://bucket/open:{top}", "--", "cat", f"{top}/f").stdout, b"open")
+
+    def test_a_rule_covers_a_later_volume_of_any_name(self) -> None:
+        os.chmod(self.cluster.directory, 0o755)
+        program = shutil.copy(remora.REMORA, self.cluster.directory)
+        self.cluster.create("later", url="s3://bucket/open/inner")
+
+        def run(*words: str) -> subprocess.CompletedProcess[bytes]:
+            return subprocess.run([program, "--socket", self.cluster[1].socket, *words], user=READER, group=READER, extra_groups=[], cwd="/",
+                                  capture_output=True, check=False)
+
+        self.check_confined(run)
+
+
 @NEEDS
 class Pods(unittest.TestCase):
+    def test_a_grant_or_a_secret_names_the_url_of_an_inline_volume(self) -> None:
+        machine = self.enterContext(Machine("--allow=team=s3://bucket/open", make_cluster=OriginCluster))
+        fill(machine.cluster)
+        machine.cluster.create("open")
+        machine.cluster.create("sibling", url="s3://bucket/open-secret")
+        secret = {"cluster.key": read(derive(machine.cluster, "pod", "--volume", "s3://bucket/open")).decode()}
+
+        for options in {"inline": "team"}, {"inline": "other", "secret": secret}:
+            target = machine.publish(volume="s3://bucket/open", read_only=True, **options)
+            self.assertEqual(read(f"{target}/f"), b"open")
+            machine.unpublish(target)
+            for volume in "s3://bucket/open-secret", "sibling":
+                self.assertRaisesRegex(Failure, "PERMISSION_DENIED", machine.publish, volume=volume, read_only=True, **options)
+        self.assertRaisesRegex(Failure, "PERMISSION_DENIED", machine.publish, volume="s3://bucket/open", read_only=True, inline="other")
+
     def test_only_a_persistent_volume_adds_an_origin(self):
         machine = self.enterContext(Machine("--allow=team=*", make_cluster=OriginCluster))
         cluster = machine.cluster

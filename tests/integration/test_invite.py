@@ -105,6 +105,23 @@ class Tokens(Fleet):
         self.assertIn("remora up --join", seen)
         self.assertNotIn(token[20:60], seen)
 
+    def test_no_process_shows_the_token_while_a_join_waits(self) -> None:
+        line = self.invite(self.first)
+        token = line.split()[1]
+        self.first.sh("remora down")
+
+        for command in line, f"remora up --join {token} {PATIENT}", f"remora up --join={token} {PATIENT}":
+            self.other.sh(f"cat >join <<'END'\n{command} &\necho $! >pid\nEND\nsh join >log 2>&1")
+            self.other.wait_for("cat /proc/$(cat pid)/task/*/children | grep -q .")  # It has started the node.
+            seen = self.other.sh("cat /proc/$(cat pid)/cmdline; kill $(cat pid)")
+            self.assertIn("--join", seen)
+            self.assertNotIn(token[20:60], seen)
+            self.other.sh("remora down", check=None)
+
+    def test_a_volume_that_does_not_exist_is_named(self) -> None:
+        said = self.first.sh("remora invite --volume v --volume wieghts:ro")
+        self.assertEqual(re.findall(r'there is no volume "(\w+)"', said), ["wieghts"])
+
     def test_a_damaged_token_is_named_but_not_printed(self):
         token = self.first.json("remora invite")["token"]
 

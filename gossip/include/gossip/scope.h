@@ -6,6 +6,10 @@
 
 #include "gossip/control.h"
 
+/* Whether the principal's credential names the volume, or, for reading, a URL at or above the volume's origin. */
+bool gossip_scope_covers(const struct gossip_principal *principal, const struct gossip_volume *volume,
+                         bool write);
+
 /* Whether the principal may read the volume (write: and commit to it). Its credential must allow that, and its storage must be
  * encrypted if the volume requires it. */
 bool gossip_scope_allows(const struct gossip_principal *principal, const struct gossip_volume *volume,

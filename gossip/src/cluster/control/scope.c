@@ -12,11 +12,32 @@ bool gossip_scope_requires_encryption(const struct gossip_volume *volume)
     return (volume->safeguards & GOSSIP_SAFEGUARD_ENCRYPTED_STORAGE) != 0;
 }
 
+bool gossip_scope_covers(const struct gossip_principal *principal, const struct gossip_volume *volume,
+                         bool write)
+{
+    char url[sizeof volume->origin.url];
+
+    if (gossip_principal_may(principal, volume->name, write))
+        return true;
+    if (write)
+        return false;
+
+    /* A credential has only hashes, so each directory above the origin is tried. No volume's name has a slash, so none is
+     * mistaken for a URL. */
+    memcpy(url, volume->origin.url, sizeof url);
+    for (char *slash = strrchr(url, '/'); slash != NULL; slash = strrchr(url, '/')) {
+        if (gossip_principal_may(principal, url, false))
+            return true;
+        *slash = '\0';
+    }
+    return false;
+}
+
 bool gossip_scope_allows(const struct gossip_principal *principal, const struct gossip_volume *volume,
                          bool write)
 {
     return (principal->is_encrypted || !gossip_scope_requires_encryption(volume)) &&
-           gossip_principal_may(principal, volume->name, write);
+           gossip_scope_covers(principal, volume, write);
 }
 
 bool gossip_scope_may_store(const struct gossip_member *member, const struct replica_id *store,
@@ -42,7 +63,7 @@ const struct gossip_volume *gossip_scope_mask(const struct gossip_principal *pri
                                               struct gossip_volume *scratch)
 {
     if (principal == NULL || !gossip_scope_confines(principal) ||
-        gossip_principal_may(principal, volume->name, false))
+        gossip_scope_covers(principal, volume, false))
         return volume;
 
     *scratch = (struct gossip_volume){.id = volume->id,

@@ -122,7 +122,7 @@ bool quorum_may(const struct gossip_quorum *quorum, const struct replica_id *vol
     char reason[192 + GOSSIP_VOLUME_NAME_MAX];
     if (entry == NULL || gossip_scope_allows(&quorum->self, entry, write))
         return true;
-    if (gossip_principal_may(&quorum->self, entry->name, write))
+    if (gossip_scope_covers(&quorum->self, entry, write))
         snprintf(reason, sizeof reason, "volume %s " GOSSIP_SCOPE_NOT_ENCRYPTED, entry->name);
     else
         snprintf(reason, sizeof reason, "this node's credential may not %s the volume \"%s\"",

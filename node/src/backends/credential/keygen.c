@@ -2,7 +2,7 @@
 #include "backends/credential/credential_internal.h"
 
 #include "backends/store/secret_file.h"
-#include "gossip/control.h"
+#include "platform/config/grant_word.h"
 #include "platform/process/loop.h"
 #include "replica/merkle.h"
 
@@ -15,20 +15,24 @@
 
 static int parse_volume(const char *text, struct gossip_principal *principal, char **ret_message)
 {
-    const char *colon = strchr(text, ':');
-    size_t n = colon == NULL ? strlen(text) : (size_t)(colon - text);
+    struct grant_word grant;
     struct replica_hash hash;
-    if (!gossip_volume_name_valid(text, n) || (colon != NULL && strcmp(colon, ":ro") != 0))
+
+    const char *problem = grant_word_parse(text, strlen(text), &grant);
+    if (problem != NULL && strstr(text, "://") != NULL) /* A URL may contain a secret. */
+        return node_complain(REPLICA_E_INVALID, ret_message, "volume: %s", problem);
+    if (problem != NULL)
+        return node_complain(REPLICA_E_INVALID, ret_message, "volume \"%s\": %s", text, problem);
+    if (grant.kind == GRANT_ALL)
         return node_complain(REPLICA_E_INVALID, ret_message,
-                             "volume: \"%s\" is neither NAME nor NAME:ro; a name has 1 to %d letters, "
-                             "digits, \"-\", \"_\" and \".\", and is not \".\" or \"..\"",
-                             text, GOSSIP_VOLUME_NAME_MAX);
+                             "volume: a credential cannot name *; for all volumes, leave out --volume");
     if (principal->volumes_n == GOSSIP_CREDENTIAL_VOLUMES_MAX)
         return node_complain(REPLICA_E_INVALID, ret_message, "volume: a credential names at most %d volumes",
                              GOSSIP_CREDENTIAL_VOLUMES_MAX);
-    replica_merkle_hash_bytes(text, n, &hash);
+
+    replica_merkle_hash_bytes(grant.subject, strlen(grant.subject), &hash);
     memcpy(principal->volumes[principal->volumes_n].volume_name_hash.bytes, hash.bytes, REPLICA_ID_SIZE);
-    principal->volumes[principal->volumes_n++].read_only = colon != NULL;
+    principal->volumes[principal->volumes_n++].read_only = grant.read_only;
     return 0;
 }
 

@@ -1,6 +1,6 @@
 #include "platform/config/policy.h"
 
-#include "gossip/control.h"
+#include "platform/config/grant_word.h"
 #include "platform/process/complain.h"
 #include "platform/process/unmapped.h"
 #include "replica/error.h"
@@ -16,18 +16,13 @@
 #define BLANKS " \t\r\n"
 #define ID_MAX (UINT32_MAX - 1) /* to the kernel, the greatest number means "no id" */
 
-struct grant {
-    char volume[GOSSIP_VOLUME_NAME_MAX + 1]; /* "*": each */
-    enum node_right right;
-};
-
 enum rule_subject { RULE_USER, RULE_GROUP, RULE_EVERYBODY };
 
 struct rule {
     enum rule_subject subject;
     uint32_t id;
     size_t grants_n;
-    struct grant grants[NODE_RULE_VOLUMES_MAX];
+    struct grant_word grants[NODE_RULE_VOLUMES_MAX];
 };
 
 _Static_assert(NODE_RULES_MAX <= 8 * sizeof(((struct node_caller *)0)->rules), "a bit for each rule");
@@ -58,22 +53,6 @@ static bool parse_who(const char *text, struct rule *rule)
     return isdigit((unsigned char)text[4]) && *end == '\0' && errno == 0 && id <= ID_MAX;
 }
 
-static bool parse_grant(char *text, struct grant *grant)
-{
-    char *option = strchr(text, ':');
-    grant->right = NODE_RIGHT_WRITE;
-    if (option != NULL) {
-        *option++ = '\0';
-        if (strcmp(option, "ro") != 0)
-            return false;
-        grant->right = NODE_RIGHT_READ;
-    }
-    if (strcmp(text, "*") != 0 && !gossip_volume_name_valid(text, strlen(text)))
-        return false;
-    strcpy(grant->volume, text);
-    return true;
-}
-
 static int parse_rule(char *text, struct rule *rule, char **ret_message)
 {
     char *list = strchr(text, '='), *volume;
@@ -93,9 +72,11 @@ static int parse_rule(char *text, struct rule *rule, char **ret_message)
             return node_complain(REPLICA_E_INVALID, ret_message,
                                  "\"%s\" names more than %d volumes; write another rule for the rest", text,
                                  NODE_RULE_VOLUMES_MAX);
-        if (!parse_grant(volume, &rule->grants[rule->grants_n++]))
-            return node_complain(REPLICA_E_INVALID, ret_message,
-                                 "\"%s\" has an invalid volume name, or a suffix other than :ro", text);
+
+        const char *problem = grant_word_parse(volume, strlen(volume), &rule->grants[rule->grants_n++]);
+        if (problem != NULL)
+            return node_complain(REPLICA_E_INVALID, ret_message, "volume %zu of \"%s\" is not valid: %s",
+                                 rule->grants_n, text, problem);
     }
     return 0;
 }
@@ -213,7 +194,7 @@ bool node_policy_admits(const struct node_caller *caller)
 }
 
 static enum node_right best_right(const struct node_policy *policy, const struct node_caller *caller,
-                                  const char *volume)
+                                  const char *volume, const char *origin)
 {
     enum node_right best = NODE_RIGHT_NONE;
     if (caller->own)
@@ -222,17 +203,18 @@ static enum node_right best_right(const struct node_policy *policy, const struct
         const struct rule *rule = &policy->rules[i];
         if (!(caller->rules >> i & 1))
             continue;
-        for (size_t g = 0; g < rule->grants_n; g++)
-            if (rule->grants[g].right > best &&
-                (strcmp(rule->grants[g].volume, "*") == 0 || strcmp(rule->grants[g].volume, volume) == 0))
-                best = rule->grants[g].right;
+        for (size_t g = 0; g < rule->grants_n; g++) {
+            const enum node_right right = rule->grants[g].read_only ? NODE_RIGHT_READ : NODE_RIGHT_WRITE;
+            if (right > best && grant_word_covers(&rule->grants[g], volume, origin))
+                best = right;
+        }
     }
     return best;
 }
 
 enum node_right node_policy_right(const struct node_policy *policy, const struct node_caller *caller,
-                                  const char *volume)
+                                  const char *volume, const char *origin)
 {
-    enum node_right best = best_right(policy, caller, volume);
+    enum node_right best = best_right(policy, caller, volume, origin);
     return caller->reads && best > NODE_RIGHT_READ ? NODE_RIGHT_READ : best;
 }

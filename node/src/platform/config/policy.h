@@ -60,8 +60,8 @@ bool node_policy_trusts_group(const struct node_policy *policy);
 struct node_caller node_policy_match(const struct node_policy *policy, uid_t uid, const gid_t *groups,
                                      size_t groups_n, bool vouched);
 bool node_policy_admits(const struct node_caller *caller);
-/* What the caller may do with the volume of this name, which need not exist. */
+/* What the caller may do with the volume of this name, which need not exist. `origin` is its URL, or "". */
 enum node_right node_policy_right(const struct node_policy *policy, const struct node_caller *caller,
-                                  const char *volume);
+                                  const char *volume, const char *origin);
 
 #endif

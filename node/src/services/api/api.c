@@ -56,8 +56,13 @@ const struct gossip_peer *api_peer(const struct api_call *call)
 
 bool api_may(const struct api_call *call, const char *volume, enum node_right right)
 {
-    return call->session == NULL /* the node itself */ ||
-           node_policy_right(call->api->policy, &call->session->caller, volume) >= right;
+    if (call->session == NULL) /* The node itself calls. */
+        return true;
+
+    const struct gossip_volume *entry =
+        gossip_control_volume_by_name(gossip_peer_control(api_peer(call)), volume);
+    const char *origin = entry != NULL ? entry->origin.url : "";
+    return node_policy_right(call->api->policy, &call->session->caller, volume, origin) >= right;
 }
 
 bool api_is_own(const struct api_call *call)

@@ -1,4 +1,5 @@
 /* key.check: whether a credential would let a node of this cluster use a volume. Programs that act for others ask this. */
+#include "gossip/scope.h"
 #include "services/api/methods.h"
 
 #include "backends/credential/credential.h"
@@ -41,7 +42,12 @@ static const char *find_objection(struct node *node, const struct node_keyring *
         return "has expired";
     if (node_revoked_covers(node_revoker_set(node_get_revoker(node)), lineage))
         return "was revoked";
-    if (!gossip_principal_may(&principal, volume, false))
+
+    /* A credential can name a volume that does not exist yet. */
+    const struct gossip_volume *entry =
+        gossip_control_volume_by_name(gossip_peer_control(node_get_peer(node)), volume);
+    const bool covers_origin = entry != NULL && gossip_scope_covers(&principal, entry, false);
+    if (!covers_origin && !gossip_principal_may(&principal, volume, false))
         return "does not cover it";
     return read_only || gossip_principal_may(&principal, volume, true) ? NULL : "may only read it";
 }

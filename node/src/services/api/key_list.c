@@ -17,7 +17,7 @@ struct listing {
     struct node_invited invited;
 };
 
-/* The names of the volumes, ordered by their hashes. */
+/* The names and the URLs of the volumes, ordered by their hashes. */
 struct names {
     struct hashed_name {
         struct replica_hash hash;
@@ -31,16 +31,27 @@ static int compare_hashes(const void *a, const void *b)
     return memcmp(a, b, REPLICA_ID_SIZE);
 }
 
+static void add_name(struct names *names, const char *text)
+{
+    struct hashed_name *name = &names->items[names->n++];
+
+    name->text = text;
+    replica_merkle_hash_bytes(text, strlen(text), &name->hash);
+}
+
 /* The caller frees the items. Without memory, no name is known. */
 static struct names hash_names(const struct gossip_control *control)
 {
-    struct names names = {.items = calloc(gossip_control_volumes(control) + 1, sizeof *names.items)};
+    struct names names = {.items = calloc(2 * gossip_control_volumes(control) + 1, sizeof *names.items)};
     if (names.items == NULL)
         return names;
-    for (; names.n < gossip_control_volumes(control); names.n++) {
-        struct hashed_name *name = &names.items[names.n];
-        name->text = gossip_control_volume_at(control, names.n)->name;
-        replica_merkle_hash_bytes(name->text, strlen(name->text), &name->hash);
+
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+
+        add_name(&names, volume->name);
+        if (volume->origin.url[0] != '\0')
+            add_name(&names, volume->origin.url);
     }
     qsort(names.items, names.n, sizeof *names.items, compare_hashes);
     return names;

@@ -70,7 +70,8 @@ static const struct cli_option DOWN[] = {
 
 static const struct cli_option INVITE[] = {
     {0, "storage", CLI_FLAG, NULL, "admit storage nodes, which keep the volumes, instead of caches"},
-    {0, "volume", CLI_TEXT, "V[:ro]", "limit the caches to this volume, read-only with :ro (repeatable)"},
+    {0, "volume", CLI_TEXT, "V[:ro]",
+     "limit the caches to this volume or URL, read-only with :ro (repeatable)"},
     {0, "name", CLI_TEXT, "NAME", "the token's name in `key list` (default: its role and the time)"},
     {0, "expires", CLI_TEXT, "T", "end the token and its machines' access: 90d, 12h, or 2027-01-31"},
     {0, "advertise", CLI_TEXT, "HOST", "the address at which others reach this machine (default: detected)"},
@@ -88,7 +89,7 @@ static const struct cli_option KEYGEN[] = {
     {0, "from", CLI_FILE, "FILE", "derive a scoped credential from this key"},
     {0, "name", CLI_TEXT, "NAME", "the credential's name in `key list` (default: the file's name)"},
     {0, "role", CLI_TEXT, "ROLE", "the credential's role: `voter` (a storage node), `cache` or `client`"},
-    {0, "volume", CLI_TEXT, "V[:ro]", "allow access to this volume, read-only with :ro (repeatable)"},
+    {0, "volume", CLI_TEXT, "V[:ro]", "allow access to this volume or URL, read-only with :ro (repeatable)"},
     {0, "expires", CLI_TEXT, "T", "expiry: 90d, 12h, 30m, or 2027-01-31[T12:00:00Z]"},
     {0, "encryption", CLI_FLAG, NULL, "create a key that encrypts data directories or buckets"},
     END,

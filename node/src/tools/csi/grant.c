@@ -1,28 +1,23 @@
 #include "tools/csi/grant.h"
 
+#include "platform/config/grant_word.h"
+
 #define SECRET_ENTRY   "cluster.key"
 #define INLINE_PREFIX  "csi-" /* The kubelet appends a SHA-256 in hex to make the id of an inline volume. */
 #define INLINE_ID_SIZE (sizeof INLINE_PREFIX - 1 + 64)
 
-struct item {
-    const char *name;
-    size_t n;
-    bool read_only;
-};
-
-/* *rest is at the "=" or "," before the item. Returns false at the end of the grant. */
-static bool next_item(const char **rest, struct item *ret_item)
+/* *rest is at the "=" or "," before the item. Returns false at the end of the grant, and at an invalid item. */
+static bool next_item(const char **rest, struct grant_word *ret_item)
 {
-    const char *name;
-    size_t n;
     if (**rest == '\0')
         return false;
-    name = *rest + 1;
-    n = strcspn(name, ",");
-    *rest = name + n;
-    ret_item->read_only = n >= 3 && memcmp(name + n - 3, ":ro", 3) == 0;
-    ret_item->name = name;
-    ret_item->n = ret_item->read_only ? n - 3 : n;
+
+    const char *item = *rest + 1;
+    const size_t n = strcspn(item, ",");
+    if (grant_word_parse(item, n, ret_item) != NULL)
+        return false;
+
+    *rest = item + n;
     return true;
 }
 
@@ -40,29 +35,38 @@ bool csi_grant_is_valid(const char *grant)
 {
     const size_t n = strcspn(grant, "=");
     const char *rest = grant + n;
-    struct item item;
+    struct grant_word item;
     if (n == 0 || *rest == '\0' ||
         (!is_wildcard(grant, n) && strspn(grant, "abcdefghijklmnopqrstuvwxyz0123456789-") != n))
         return false;
     while (next_item(&rest, &item))
-        if (!is_wildcard(item.name, item.n) && !gossip_volume_name_valid(item.name, item.n))
-            return false;
-    return true;
+        continue;
+    return *rest == '\0';
 }
 
 static bool is_granted(const struct csi_options *options, const char *namespace, const char *volume,
-                       bool read_only)
+                       const char *origin, bool read_only)
 {
     for (size_t i = 0; namespace != NULL && i < options->grants_n; i++) {
         const char *grant = options->grants[i], *rest = strchr(grant, '=');
-        struct item item;
+        struct grant_word item;
         if (!matches_name(grant, (size_t)(rest - grant), namespace))
             continue;
         while (next_item(&rest, &item))
-            if (matches_name(item.name, item.n, volume) && (read_only || !item.read_only))
+            if (grant_word_covers(&item, volume, origin) && (read_only || !item.read_only))
                 return true;
     }
     return false;
+}
+
+/* Returns the URL of the volume's origin, which is borrowed until the next call to the node. It is "" after a failure, so a pod
+ * without a grant does not learn whether the volume exists. */
+static const char *find_origin(struct csi_call *call, const char *volume)
+{
+    if (csi_call_node(call, "volume.info", FIELDS(field_text("name", volume), field_bool("reload", false))) !=
+        CSI_OK)
+        return "";
+    return cli_value_text(cli_value_get(call->answer, "origin"), "url");
 }
 
 /* Without podInfoOnMount in the CSIDriver object, a pod could set that key itself. It cannot choose the id. */
@@ -100,10 +104,13 @@ enum csi_status csi_grant_check(struct csi_call *call, const Csi__PublishRequest
     const char *volume = attributes->volume;
     if (request->n_secrets > 0)
         return check_secret(call, request, attributes);
-    if (!csi_grant_is_inline(request) ||
-        is_granted(call->options, namespace, volume, !mount_options_publishes(&attributes->options)))
+    if (!csi_grant_is_inline(request))
         return CSI_OK;
-    if (is_granted(call->options, namespace, volume, true))
+
+    const char *origin = find_origin(call, volume);
+    if (is_granted(call->options, namespace, volume, origin, !mount_options_publishes(&attributes->options)))
+        return CSI_OK;
+    if (is_granted(call->options, namespace, volume, origin, true))
         return csi_call_fail(call, CSI_PERMISSION_DENIED,
                              "the namespace %.100s may only read the volume %s; set readOnly: true",
                              namespace, volume);

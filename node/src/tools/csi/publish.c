@@ -107,13 +107,16 @@ static enum csi_status resolve_url(struct csi_call *call, const Csi__PublishRequ
                                    struct csi_attributes *attributes)
 {
     char sub[sizeof attributes->sub];
-    if (csi_grant_is_inline(request))
-        return csi_call_fail(call, CSI_PERMISSION_DENIED,
-                             "an inline volume cannot name a URL; use a PersistentVolume, or the name from "
-                             "`remora volume create NAME --origin URL`");
+
+    /* Any pod can write an inline volume, so only a PersistentVolume makes the nodes read a new URL. */
+    const bool creates = !csi_grant_is_inline(request) && request->n_secrets == 0;
     const enum csi_status status = csi_call_node(
-        call, "volume.resolve",
-        FIELDS(field_text("url", attributes->url), field_bool("create", request->n_secrets == 0)));
+        call, "volume.resolve", FIELDS(field_text("url", attributes->url), field_bool("create", creates)));
+    if (status == CSI_NOT_FOUND && csi_grant_is_inline(request))
+        return csi_call_fail(
+            call, CSI_PERMISSION_DENIED,
+            "an inline volume cannot add a URL to the cluster; use a PersistentVolume, or run "
+            "`remora ls URL` on a storage node");
     if (status != CSI_OK)
         return status;
     snprintf(attributes->volume, sizeof attributes->volume, "%s", cli_value_text(call->answer, "name"));
@@ -125,7 +128,7 @@ static enum csi_status resolve_url(struct csi_call *call, const Csi__PublishRequ
     strcpy(sub, attributes->sub);
     if (cli_path_join(cli_value_text(call->answer, "path"), sub, attributes->sub, sizeof sub) != 0)
         return csi_call_fail(call, CSI_INVALID_ARGUMENT, "the attribute subPath is too long");
-    return open_path(call, attributes);
+    return CSI_OK;
 }
 
 /* A URL is not resolved again, because it may belong to another volume by now. */
@@ -203,6 +206,8 @@ static enum csi_status publish_locked(struct csi_call *call, const Csi__PublishR
         status = resolve_url(call, request, attributes);
     if (status == CSI_OK)
         status = csi_grant_check(call, request, attributes);
+    if (status == CSI_OK && attributes->url != NULL)
+        status = open_path(call, attributes);
     if (status != CSI_OK)
         return status;
     status = is_served ? end_if_unused(call, target) : unmount_dead(call, target);

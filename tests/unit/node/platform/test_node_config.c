@@ -234,10 +234,10 @@ static void test_rules_with_blanks(void **state)
     assert_int_equal(node_policy_parse("uid:54321 = a:ro, b,\r\n uid:54322=c\n", &policy, &message), 0);
     first = node_policy_match(policy, 54321, NULL, 0, false);
     second = node_policy_match(policy, 54322, NULL, 0, false);
-    assert_int_equal(node_policy_right(policy, &first, "a"), NODE_RIGHT_READ);
-    assert_int_equal(node_policy_right(policy, &first, "b"), NODE_RIGHT_WRITE);
-    assert_int_equal(node_policy_right(policy, &first, "c"), NODE_RIGHT_NONE);
-    assert_int_equal(node_policy_right(policy, &second, "c"), NODE_RIGHT_WRITE);
+    assert_int_equal(node_policy_right(policy, &first, "a", ""), NODE_RIGHT_READ);
+    assert_int_equal(node_policy_right(policy, &first, "b", ""), NODE_RIGHT_WRITE);
+    assert_int_equal(node_policy_right(policy, &first, "c", ""), NODE_RIGHT_NONE);
+    assert_int_equal(node_policy_right(policy, &second, "c", ""), NODE_RIGHT_WRITE);
     node_policy_destroy(&policy);
     REFUSE_FILE("allow = uid:1=a b", "\"b\"");
 }

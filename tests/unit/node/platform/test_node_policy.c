@@ -30,7 +30,7 @@ static enum node_right right(const char *text, uid_t uid, gid_t group, const cha
 {
     struct node_policy *policy = parse(text);
     struct node_caller caller = node_policy_match(policy, uid, &group, 1, false);
-    enum node_right value = node_policy_right(policy, &caller, volume);
+    enum node_right value = node_policy_right(policy, &caller, volume, "");
     node_policy_destroy(&policy);
     return value;
 }
@@ -48,7 +48,7 @@ static void test_without_rules_only_its_own(void **state)
     caller = node_policy_match(policy, 0, &strange, 1, false);
     assert_true(caller.own);
     caller = node_policy_match(policy, geteuid(), &strange, 1, false);
-    assert_int_equal(node_policy_right(policy, &caller, "v"), NODE_RIGHT_ALL);
+    assert_int_equal(node_policy_right(policy, &caller, "v", ""), NODE_RIGHT_ALL);
     node_policy_destroy(&policy);
 }
 
@@ -79,6 +79,29 @@ static void test_a_rule_for_all_admits_every_user(void **state)
     /* A volume may have that name too. */
     assert_int_equal(right("uid:54321=logs, all", STRANGER, 1, "all"), NODE_RIGHT_WRITE);
     assert_int_equal(right("uid:54321=logs, all", STRANGER + 7, 1, "all"), NODE_RIGHT_NONE);
+}
+
+static void test_a_url_grants_reading_at_and_below_it(void **state)
+{
+    static const struct {
+        const char *origin;
+        enum node_right right;
+    } CASES[] = {
+        {"s3://models/llama", NODE_RIGHT_READ},
+        {"s3://models/llama/7b", NODE_RIGHT_READ},
+        {"s3://models/llama-private", NODE_RIGHT_NONE},
+        {"s3://models", NODE_RIGHT_NONE},
+        {"gs://models/llama", NODE_RIGHT_NONE},
+        {"s3://tables/day=1", NODE_RIGHT_READ},
+        {"", NODE_RIGHT_NONE},
+    };
+    struct node_policy *policy = parse("all=s3://models/llama/,s3://tables/day=1:ro");
+    const struct node_caller caller = node_policy_match(policy, STRANGER, NULL, 0, false);
+    (void)state;
+
+    for (size_t i = 0; i < sizeof CASES / sizeof CASES[0]; i++)
+        assert_int_equal(node_policy_right(policy, &caller, "v", CASES[i].origin), CASES[i].right);
+    node_policy_destroy(&policy);
 }
 
 static void test_mistakes_are_named(void **state)
@@ -137,6 +160,7 @@ int main(void)
         cmocka_unit_test(test_without_rules_only_its_own),
         cmocka_unit_test(test_rules_add_up),
         cmocka_unit_test(test_a_rule_for_all_admits_every_user),
+        cmocka_unit_test(test_a_url_grants_reading_at_and_below_it),
         cmocka_unit_test(test_mistakes_are_named),
         cmocka_unit_test(test_bounds),
     };

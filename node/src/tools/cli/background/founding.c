@@ -239,13 +239,18 @@ static bool find_neighbour(const struct background_state *state, const struct cl
     if (!would_found_cluster(state, settings) || !background_neighbours_find(state, &neighbour))
         return false;
 
+    /* The service admits only root by default, and the caller may not be the node's owner. */
+    char rule[sizeof " --allow 'uid:4294967295=*'"] = "";
+    if (geteuid() != 0)
+        snprintf(rule, sizeof rule, " --allow 'uid:%u=*'", (unsigned)geteuid());
+
     add_line(objection, "the user %s has a node on this machine, and a new node would not have its volumes",
              neighbour.user);
     add_line(
         objection,
         "to make that node the machine's service, stop it as %s, and run `%s up --system --from-user %s%s`",
         neighbour.user, background_service_programs_name_command(true).text,
-        node_quote_path(neighbour.user).text, geteuid() == 0 ? "" : " --allow 'all=*'");
+        node_quote_path(neighbour.user).text, rule);
     return true;
 }
 

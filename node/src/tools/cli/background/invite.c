@@ -2,6 +2,7 @@
 #include "backends/credential/invitation.h"
 #include "tools/cli/background/commands.h"
 #include "tools/cli/background/expose.h"
+#include "tools/cli/background/invite_volumes.h"
 #include "tools/cli/background/network.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/service.h"
@@ -41,6 +42,16 @@ static void name_by_default(bool is_storage, char ret_name[NODE_CREDENTIAL_NAME_
     localtime_r(&now, &parts);
     strftime(stamp, sizeof stamp, "%Y%m%d-%H%M%S", &parts);
     snprintf(ret_name, NODE_CREDENTIAL_NAME_MAX + 1, "%s-%s", is_storage ? "storage" : "cache", stamp);
+}
+
+/* read_permissions has checked the text. */
+static struct grant_word grant_at(const struct invite *invite, size_t index)
+{
+    struct grant_word grant;
+
+    const char *problem = grant_word_parse(invite->volumes[index], strlen(invite->volumes[index]), &grant);
+    assert(problem == NULL);
+    return grant;
 }
 
 static int refuse_changes_to_renewal(const struct cli *cli)
@@ -229,7 +240,7 @@ static void tell_permissions(const struct invite *invite, const struct node_key_
         cli_say(cli, "This token admits caches. Anyone who has it can use only these volumes:");
         assert(credential->volumes_n == invite->wanted.volumes_n);
         for (size_t i = 0; i < credential->volumes_n; i++)
-            cli_say(cli, "    %.*s: %s", (int)strcspn(invite->volumes[i], ":"), invite->volumes[i],
+            cli_say(cli, "    %s: %s", grant_at(invite, i).subject,
                     credential->volumes[i].read_only ? "read" : "read and write");
     }
 
@@ -300,6 +311,14 @@ static int issue_token(struct invite *invite, const struct background_state *sta
     code = locate_cluster(invite);
     if (code != 0)
         return code;
+
+    for (size_t i = 0; i < invite->wanted.volumes_n; i++) {
+        const struct grant_word grant = grant_at(invite, i);
+
+        code = background_invite_volumes_prepare(invite->cli, &grant);
+        if (code != 0)
+            return code;
+    }
 
     const int error = node_invitation_issue(&invite->wanted, &invite->invitation, &invite->token,
                                             &invite->receipt, &message);

@@ -180,7 +180,9 @@ void background_service_report(const struct cli *cli, const struct background_op
                 config);
     else
         cli_say(cli, "who may use it: only root and the group " BACKGROUND_SERVICE_USER);
-    cli_say(cli, "to admit all users of this machine, run `remora up --allow 'all=*'`");
+    cli_say(cli, "to admit a user to some volumes, run `remora up --allow uid:NUMBER=VOLUME,...`");
+    cli_say(cli, "if all users here trust each other, `remora up --allow 'all=*'` gives them every file of "
+                 "every volume");
 }
 
 /* The end */

@@ -52,7 +52,7 @@ csi:
   #   serving: ["weights:ro"]
   namespaces: {}
   join: "" # The voters of this release.
-  keySecret: "" # For the cache nodes; the voters' key by default. Prefer a credential with the role cache.
+  keySecret: "" # For the cache nodes. By default it is RELEASE-cache-key, with a derived credential of the role cache.
   serviceAccount: "" # For the cache nodes, as voters.serviceAccount. Without it, they read private origins and gs:// buckets through the voters.
   directory: /var/lib/remora-csi # On each machine. It holds the cache and all uncommitted data.
   cacheSize: 40Gi
@@ -77,7 +77,10 @@ sidecar:
   #   model: { volume: weights@production, options: [ro] }
   mounts: {}
   join: "" # The voters of this release.
-  keySecret: "" # The voters' key. Prefer a Secret with a scoped credential.
+  # The volumes that its credential allows, such as ["weights:ro", runs]. "*" allows all. By default they are those of mounts, hub and
+  # s3.sources, or all if there is no mount or one of these is a URL.
+  volumes: []
+  keySecret: "" # By default it is RELEASE-sidecar-key, with a derived credential for those volumes.
   cacheSize: 40Gi
   storage: 100Gi # This disk holds the cache and all uncommitted data.
   storageClass: ""

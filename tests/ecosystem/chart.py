@@ -27,8 +27,11 @@ def guide(language):
 
 def name_of(one):
     """An object's kind. "DaemonSet" is the helper, so the two others go by their names."""
-    if one["metadata"].get("labels", {}).get("app.kubernetes.io/component") == "zone":
+    component = one["metadata"].get("labels", {}).get("app.kubernetes.io/component")
+    if component == "zone":
         return f"{one['kind']} for zones"
+    if component == "credentials":
+        return f"{one['kind']} for credentials"
     return one["metadata"]["name"] if one["metadata"]["name"] in ("remora-cache", "remora-csi") else one["kind"]
 
 

@@ -1,11 +1,13 @@
 """The manifests in docs/examples/containers/kubernetes and the Helm chart, as a Kubernetes API server reads them."""
 import glob
+import json
 import os
 import re
 import shutil
 import subprocess
 
 import chart
+import hook_runner
 import nodes
 import pytest
 import yaml
@@ -59,6 +61,14 @@ def kubectl():
                     server.wait()
 
 
+@pytest.fixture
+def hooks(kubectl):
+    """Helm waits for the Job that derives the credentials."""
+    server = kubectl("config", "view", "-o", "jsonpath={.clusters[0].cluster.server}").stdout
+    with hook_runner.running(server, f"{os.path.dirname(os.environ['KUBECONFIG'])}/certificates/apiserver.crt"):
+        yield
+
+
 def apply(kubectl, *words, **options):
     return kubectl("apply", "--dry-run=server", "--validate=strict", "-f", *words, **options)
 
@@ -101,7 +111,8 @@ def test_the_chart_rejects_wrong_values(value):
 
 
 def test_a_release_without_the_helper_stays_in_its_namespace_unless_it_asks_for_the_driver():
-    assert set(chart.render("mountd.enabled=false")) == {"Service", "PodDisruptionBudget", "StatefulSet", "ConfigMap", "Job"}
+    hook = {f"{kind} for credentials" for kind in ("ServiceAccount", "Role", "RoleBinding", "Job")}
+    assert set(chart.render("mountd.enabled=false")) == {"Service", "PodDisruptionBudget", "StatefulSet", "ConfigMap", "Job", *hook}
     assert "CSIDriver" in chart.render("mountd.enabled=false,csi.enabled=true")
 
 
@@ -154,10 +165,11 @@ def test_only_the_helpers_socket_exceeds_the_restricted_level(kubectl):
     kubectl("create", "namespace", "restricted")
     kubectl("label", "namespace", "restricted", "pod-security.kubernetes.io/warn=restricted")
     assert warnings(chart.render()["StatefulSet"]) == warnings(chart.render("sidecar.mounts=null")["Job"]) == []
+    assert warnings(chart.render()["Job for credentials"]) == []
     assert warnings(chart.render()["Job"]) == ['restricted volume types (volume "remora-mountd" uses restricted volume type "hostPath")']
 
 
-def test_the_commands_of_the_guide(kubectl, tmp_path):
+def test_the_commands_of_the_guide(kubectl, hooks, tmp_path):
     def shell(script):
         return subprocess.run(["bash", "-eo", "pipefail", "-c", script], cwd=tmp_path, capture_output=True, text=True, check=False,
                               env={**os.environ, "PATH": f"{os.path.dirname(nodes.REMORA)}:{os.environ['PATH']}"})
@@ -173,21 +185,56 @@ def test_the_commands_of_the_guide(kubectl, tmp_path):
     assert shell("helm uninstall remora; kubectl delete job/job").returncode == 0
 
 
-def test_the_key_is_created_once_and_only_in_a_cluster(kubectl):
+def test_the_key_is_created_once_and_only_in_a_cluster(kubectl, hooks):
     def helm(*words):
         subprocess.run(["helm", *words, "--namespace=keys"], check=True, stdout=subprocess.DEVNULL)
 
     def keys():
-        return kubectl("get", "secrets", "--namespace=keys", "--field-selector=type=Opaque", "-o", "jsonpath={.items[*].data}").stdout
+        return hook_runner.read_key("keys", "remora-key")
 
     assert "Secret" not in chart.render()
     release = ["keyed", chart.CHART, "--set=image=i"]
-    helm("install", *release, "--create-namespace", "--set=voters.keySecret=mine")
+    with pytest.raises(subprocess.CalledProcessError):  # The hook finds no such Secret.
+        helm("install", *release, "--create-namespace", "--set=voters.keySecret=mine")
     helm("uninstall", "keyed")
-    assert keys() == ""
+    assert keys() == b""
     helm("install", *release)
     key = keys()
     helm("upgrade", *release)
     helm("uninstall", "keyed")
     helm("install", *release)
-    assert "cluster.key" in key and keys() == key
+    assert key.startswith(b"remora-cluster-key") and keys() == key
+
+
+def test_only_the_voters_and_the_hook_mount_the_cluster_key():
+    holders = {name for name, one in chart.render(EVERYTHING).items() if re.search(r"secretName: \W?remora-key", yaml.safe_dump(one))}
+    assert holders == {"StatefulSet", "Job for credentials"}
+
+
+def test_the_hook_derives_the_least_that_each_pod_needs(kubectl, hooks, tmp_path):
+    def helm(verb, *values):
+        subprocess.run(["helm", verb, "least", chart.CHART, "--namespace=least", "--create-namespace", "--set=image=i",
+                        *(f"--set={value}" for value in values)], check=True, stdout=subprocess.DEVNULL)
+
+    def credentials(kind):
+        """The comments that `remora keygen` has written, and the keys."""
+        lines = hook_runner.read_key("least", f"least-{kind}-key").decode().splitlines()
+        return [line.removeprefix("# Remora credential: ").removesuffix(". Keep it secret.") for line in lines[::2]], lines[1::2]
+
+    mounts = "sidecar.mounts.runs.volume=runs,sidecar.mounts.model.volume=weights@production,sidecar.mounts.model.options={ro}"
+    helm("install", mounts)
+    assert [credentials(kind)[0] for kind in ("cache", "provisioner", "sidecar")] == [["cache"], ["cache"], ["cache, volumes weights:ro runs"]]
+    assert kubectl("get", "serviceaccount", "least-credentials", "--namespace=least").returncode != 0
+
+    # An upgrade replaces only the credentials whose needs have changed.
+    cache = credentials("cache")
+    helm("upgrade", mounts, "bucket.url=s3://b/p", "sidecar.volumes={*}")
+    assert [credentials("cache"), credentials("provisioner")[0], credentials("sidecar")[0]] == [cache, ["voter"], ["cache"]]
+
+    # During a rotation, the pods get a credential from each key.
+    nodes.run("keygen", str(tmp_path / "new.key"), check=True)
+    both = hook_runner.read_key("least", "remora-key").decode() + (tmp_path / "new.key").read_text()
+    kubectl("patch", "secret", "remora-key", "--namespace=least", "-p", json.dumps({"stringData": {"cluster.key": both}}))
+    helm("upgrade")
+    assert credentials("cache")[0] == ["cache", "cache"]
+    subprocess.run(["helm", "uninstall", "least", "--namespace=least"], check=True, stdout=subprocess.DEVNULL)

@@ -104,7 +104,7 @@ spec:
         - { name: data, hostPath: { path: {{ print $directory "/data" | quote }}, type: DirectoryOrCreate } }
         - { name: socket, hostPath: { path: {{ print $directory "/run" | quote }}, type: DirectoryOrCreate } }
         - { name: mountd, hostPath: { path: /run/remora-pods, type: DirectoryOrCreate } }
-        - { name: key, secret: { secretName: {{ default (include "remora.keySecret" .) $csi.keySecret | quote }}, defaultMode: 0440 } }
+        - { name: key, secret: { secretName: {{ include "remora.cacheSecret" . | quote }}, defaultMode: 0440 } }
         {{- with $diskSecret }}
         - { name: disk-key, secret: { secretName: {{ quote . }}, defaultMode: 0440 } }
         {{- end }}

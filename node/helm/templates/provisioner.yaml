@@ -1,10 +1,9 @@
 {{- if and (include "remora.hasCsi" .) .Values.csi.storageClass.enabled }}
 {{- $csi := .Values.csi }}
 {{- $driver := include "remora.driver" . }}
-{{- $expands := or $csi.expansion (eq (get $csi.storageClass.parameters "quota") "true") }}
+{{- $expands := include "remora.expands" . }}
 {{- $name := print .Release.Name "-provisioner" }}
 {{- $labels := include "remora.labels" (list . "provisioner") }}
-{{- $keySecret := default (include "remora.keySecret" .) (ternary "" $csi.keySecret .Values.voters.enabled) }}
 {{- $settings := dict "advertise" "tcp://$(POD_IP):7410" "join" (include "remora.csiJoin" .) "ephemeral" true "cache-size" "100M"
                       "default-bucket" .Values.bucket.url }}
 apiVersion: storage.k8s.io/v1
@@ -109,5 +108,5 @@ spec:
       volumes:
         - { name: sockets, emptyDir: { medium: Memory } }
         - { name: data, emptyDir: {} }
-        - { name: key, secret: { secretName: {{ quote $keySecret }}, defaultMode: 0440 } }
+        - { name: key, secret: { secretName: {{ include "remora.provisionerSecret" . | quote }}, defaultMode: 0440 } }
 {{- end }}

@@ -104,7 +104,7 @@ data:
             - { name: remora-mountd, hostPath: { path: /run/remora-pods, type: Directory } }
             {{- end }}
             - name: remora-key
-              secret: { secretName: {{ default (include "remora.keySecret" .) $sidecar.keySecret | quote }}, defaultMode: 0440 }
+              secret: { secretName: {{ include "remora.sidecarSecret" . | quote }}, defaultMode: 0440 }
             {{- if $s3.sources }}
             - { name: remora-s3-secret, secret: { secretName: {{ quote $s3.secret }}, defaultMode: 0440 } }
             {{- end }}

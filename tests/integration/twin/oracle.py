@@ -63,9 +63,16 @@ class Oracle:
 
         def has_only_lost_files(base):
             earlier = self.states[base]
-            return state.finished.items() <= (earlier.finished | dict.fromkeys(earlier.own_directories, DIRECTORY)).items()
+            empty = {path: b"" for path in earlier.unfinished if self._was_only_closed(path, base, instant)}
+            return state.finished.items() <= (earlier.finished | empty | dict.fromkeys(earlier.own_directories, DIRECTORY)).items()
 
         return [base for base in range(self.base, instant) if has_only_lost_files(base)] + [instant]
+
+    def _was_only_closed(self, path, base, instant):
+        """The twin had this empty file at both instants, as with a lock file. Its close has changed nothing."""
+        before, after = self.states[base].entries[path], self.states[instant].entries.get(path)
+        is_same = after is not None and after.inode == before.inode and after.value == before.value == b""
+        return is_same and not before.role.previous and not after.role.is_unfinished
 
     def _may_delay(self, path, entry):
         """A new, empty file delays nothing. A young log cannot be told from a save."""
@@ -107,7 +114,7 @@ class Oracle:
 
         for path in sorted(tree.keys() | state.entries.keys() | earlier.entries.keys()):
             value = tree.get(path)
-            if path in state.logs or path in state.unfinished or path not in earlier.entries:
+            if path in state.logs or path in state.unfinished or path not in earlier.entries or self._was_only_closed(path, base, instant):
                 allowed = self._find_allowed(path, instant, is_patient)
             else:
                 allowed = self._find_allowed(path, base, is_patient)

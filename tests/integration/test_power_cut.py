@@ -29,8 +29,6 @@ class PowerCut(unittest.TestCase):
     def test_each_job_keeps_a_whole_checkpoint(self):
         cluster = self.enterContext(remora.Cluster(1))
         voter, machine = cluster[1], Machine(cluster)
-        interval = machine.node.arguments.index("--background-commit") + 1
-        machine.node.arguments[interval] = "3600"
         self.enterContext(machine)
 
         top = f"{machine.node.directory}/top"
@@ -56,6 +54,10 @@ class PowerCut(unittest.TestCase):
         os.rename(f"{top}/renaming/tmp", f"{top}/renaming/2")
         shutil.rmtree(f"{top}/renaming/1")
 
+        write(f"{top}/linked.tmp", MODEL)
+        os.link(f"{top}/linked.tmp", f"{top}/linked")
+        os.unlink(f"{top}/linked.tmp")
+
         # This makes the records of all earlier changes durable, but not their data.
         write_synced(f"{top}/log.tmp", b"saved\n")
         os.rename(f"{top}/log.tmp", f"{top}/log")
@@ -63,7 +65,7 @@ class PowerCut(unittest.TestCase):
 
         machine.cut_power()
         machine.release_disk()
-        machine.node.arguments[interval] = "1"
+        machine.node.arguments += ["--background-commit", "1"]
         machine.boot()
         remora.wait_for("the survivors are not published", lambda: voter.cli("stat", "v", "/done", check=None).returncode == 0)
 
@@ -74,9 +76,9 @@ class PowerCut(unittest.TestCase):
         self.assertFalse(os.path.exists(f"{copy}/renaming/2"))
 
         status = machine.node.cli("status", check=None).stdout.decode()
-        self.assertRegex(status, r"destroyed +v: .* 2 files: plain/2/model, renaming/2/model\n")
+        self.assertRegex(status, r"destroyed +v: .* 3 files: plain/2/model, renaming/2/model, linked\n")
         (loss,) = json.loads(machine.node.cli("status", "--json", check=None).stdout)["losses"]
-        self.assertEqual(loss["paths"], ["plain/2/model", "renaming/2/model"])
+        self.assertEqual(loss["paths"], ["plain/2/model", "renaming/2/model", "linked"])
 
 
 if __name__ == "__main__":

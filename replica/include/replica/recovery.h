@@ -28,7 +28,7 @@ struct replica_lost_write {
     enum replica_loss loss;
     struct replica_view *view;
     uint64_t draft;               /* 0 for CONTENT */
-    struct replica_path path;     /* empty for a file with several names */
+    struct replica_path path;     /* empty for a link object without a name */
     struct replica_kv_batch *log; /* the batch that reverts the file */
 };
 

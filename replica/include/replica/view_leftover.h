@@ -27,10 +27,9 @@ struct replica_view_leftover {
     struct replica_view_aside_name directory;
     size_t parent_size; /* So many bytes of the view's sub-path name the parent of that directory. */
     size_t files_n;
-    uint64_t dropped_n; /* their lost_n */
-    char dropped_name[REPLICA_NAME_MAX +
-                      1]; /* of one such file; empty after a restart, or if it has several names */
-    bool has_only_logs;   /* The other changes have stayed. */
+    uint64_t dropped_n;                      /* their lost_n */
+    char dropped_name[REPLICA_NAME_MAX + 1]; /* of one such file; empty after a restart */
+    bool has_only_logs;                      /* The other changes have stayed. */
     bool is_unreported;
 };
 

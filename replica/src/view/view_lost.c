@@ -130,15 +130,31 @@ int replica_view_lost_forget(struct replica_view *view, struct replica_contents 
     return rv;
 }
 
-/* The path at which the view shows a record's target. It is empty for a file with several names. */
-static int shown_path(const struct replica_view *view, const uint8_t *target, size_t n, uint64_t generation,
+/* One of the names of a hard-linked file. It is empty if the view shows none. */
+static int find_link(struct replica_view *view, const struct replica_id *object,
+                     char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_path)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path below;
+
+    const int rv = replica_view_links_find(view, object, text, &below);
+    if (rv != 0)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return replica_path_join(view->info.options.sub, below, ret_text, ret_path);
+}
+
+/* The path at which the view shows a record's target. */
+static int shown_path(struct replica_view *view, const uint8_t *target, size_t n, uint64_t generation,
                       char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_path)
 {
     struct replica_target_name name;
     const int rv = map_key_parse_target(target, n, ret_text, &name);
     *ret_path = (struct replica_path){"", 0};
-    if (rv != 0 || name.target != REPLICA_TARGET_PATH)
+    if (rv != 0)
         return rv;
+    if (name.target == REPLICA_TARGET_OBJECT)
+        return find_link(view, &name.object, ret_text, ret_path);
+
     for (size_t i = 0; i < view->grafts_n; i++)
         if (view->grafts[i]->generation > generation)
             (void)view_graft_follow(view->grafts[i], ret_text, &name.path);

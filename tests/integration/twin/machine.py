@@ -10,6 +10,8 @@ import uuid
 import loop_disks
 import remora
 
+from . import timer
+
 PR_SET_CHILD_SUBREAPER = 36
 BOOT_ID = "/proc/sys/kernel/random/boot_id"
 DISK_SIZE = 2 << 30  # The image is sparse.
@@ -19,7 +21,7 @@ class Machine:
     def __init__(self, cluster):
         top = pathlib.Path(cluster.directory)
         self.disk, self.image, self.boot_id = top / "disk", top / "disk.image", top / "boot_id"
-        self.node = cluster.add("cache", "--background-commit", "1", "--keep-mounts", "--mount-timeout", "600")
+        self.node = cluster.add("cache", *timer.STOPPED, "--keep-mounts", "--mount-timeout", "600")
         self.node.data = f"{self.disk}/store"
 
     def __enter__(self):
@@ -45,10 +47,6 @@ class Machine:
     def boot(self):
         self.boot_id.write_text(f"{uuid.uuid4()}\n")
         subprocess.run(["mount", "-o", "loop,noinit_itable", self.image, self.disk], check=True)
-        self.node.start().wait_cluster()
-
-    def crash_node(self):
-        self.node.kill()
         self.node.start().wait_cluster()
 
     def restart_node(self):

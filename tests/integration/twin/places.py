@@ -2,6 +2,7 @@
 import contextlib
 import marshal
 import os
+import pathlib
 import select
 import signal
 import socket
@@ -12,8 +13,10 @@ import sys
 import remora
 
 from .history import Fault
+from .timer import poll
 
 PUPPET = os.path.join(os.path.dirname(os.path.abspath(__file__)), "puppet.py")
+CONNECTIONS = "/sys/fs/fuse/connections"
 
 
 class Process:
@@ -38,7 +41,8 @@ class Puppet:
             credentials = connection.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, struct.calcsize("3i"))
             self.channel = connection.makefile("rwb")
         self.place = place
-        self.process = place.watch(struct.unpack("3i", credentials)[0])
+        self.pid = struct.unpack("3i", credentials)[0]
+        self.process = place.watch(self.pid)
 
     def send(self, message):
         marshal.dump(message, self.channel)
@@ -65,6 +69,19 @@ class Place:
             self.command = subprocess.Popen([*prefix, sys.executable, "-S", PUPPET, f"{directory}.socket", directory],
                                             env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
         self.launcher = Puppet(self)
+
+        # The mount of a `remora run` exists only in the namespace of its program.
+        self.top = f"/proc/{self.launcher.pid}/root{directory}"
+        self.device = os.stat(self.top).st_dev
+
+    def wait_until_idle(self):
+        """The kernel tells a mount of a file's last close only after the program has gone on."""
+        if not os.path.ismount(CONNECTIONS):
+            subprocess.run(["mount", "-t", "fusectl", "fusectl", CONNECTIONS], check=True)
+
+        waiting = pathlib.Path(CONNECTIONS, str(os.minor(self.device)), "waiting")
+        if self.command.returncode is None:
+            poll("the mount does not answer a request", lambda: waiting.read_text() == "0\n")
 
     def watch(self, pid):
         self.processes.append(Process(pid))

@@ -4,11 +4,13 @@ import contextlib
 import os
 import pathlib
 import random
+import shutil
 import signal
 import time
 
 import remora
 
+from . import timer
 from .history import Fault, History, Step
 from .jobs import JOBS
 from .oracle import Oracle
@@ -21,13 +23,16 @@ MOUNT, MOUNT_SHARED = "mount", "mount --shared"
 RUN_AUTO, RUN_SHARED, RUN_SUCCESS = "run :commit=auto", "run :shared", "run :commit=success"
 MODES = [MOUNT] * 4 + [RUN_AUTO] * 3 + [MOUNT_SHARED, RUN_SHARED, RUN_SUCCESS]
 
-WITNESS = "witness.log"
-INTERVALS = 2
-EVENTS_MAX = 7  # Most events wait for the timer.
-POLL_S = 0.1
+EVENTS_MAX = 7
+LOG_BYTES = 2000
+POLL_S = 0.01
 
-# All programs stand still during a wait, with their files open. A change that waits for one of them therefore misses
-# any deadline, however generous.
+# A finished change is published within two intervals of the timer, and the shortest interval is a second.
+INTERVALS = 2
+INTERVAL_S = 1
+
+# A log that was not opened with O_APPEND may lag for longer. All programs stand still during a wait, with their files
+# open. A change that waits for one of them therefore misses any deadline, however generous.
 ARRIVAL_S = 60 * remora.SLOW
 
 
@@ -36,7 +41,8 @@ class PowerIsCut(Exception):
 
 
 class Play:
-    def __init__(self, seed, voter, machine, tell):
+    def __init__(self, seed, stage, tell):
+        voter, machine = stage
         self.draw = random.Random(f"twin {seed}")
         self.voter, self.machine, self.node, self.say = voter, machine, machine.node, tell
         self.volume = f"seed{seed}"
@@ -45,20 +51,29 @@ class Play:
         self.mode = self.draw.choice(MODES)
         self.is_shared = self.mode in (MOUNT_SHARED, RUN_SHARED)
         self.programs = 0
-        self.witness = None
+        self.slow_commit = None
         self.events = collections.Counter()
 
     def tell(self, text):
         self.say(f"{self.history.now + 1:4} {text}")
 
     def run(self):
+        """Returns the counts of what has happened."""
         with contextlib.ExitStack() as stack:
             jobs = self.prepare(stack)
+            stack.callback(self.voter.resume)
             try:
                 self.interleave(jobs)
                 self.end()
             except PowerIsCut:
                 self.recover()
+
+        assert self.node.problem() is None, self.node.problem()
+        shutil.rmtree(self.twin)
+        return {"steps": self.history.now, "commits": self.reader.seen, **self.events}
+
+    def read_logs(self):
+        return self.node.tail(LOG_BYTES)
 
     # The beginning
 
@@ -80,11 +95,6 @@ class Play:
         self.reader = Reader(api, self.volume)
         self.places = [stack.enter_context(contextlib.closing(Place(self.twin)))]
         self.places.append(stack.enter_context(contextlib.closing(self.make_mount())))
-
-        # The witness keeps the mount dirty, which could hide a fault, so some seeds go without it.
-        if self.mode in (MOUNT, RUN_AUTO) and self.draw.random() < 0.7:
-            self.witness = self.start_program()
-            self.witness_log = self.witness.open_log(WITNESS, APPEND)
         return [kind(random.Random(self.draw.random()), prefix, self.history, self.start_program) for kind, prefix in zip(kinds, prefixes)]
 
     def create_volume(self, api):
@@ -107,7 +117,8 @@ class Play:
 
     def start_program(self):
         self.programs += 1
-        return Program(f"program {self.programs}", self.places, self.history, self.is_shared, self.tell)
+        return Program(f"program {self.programs}", self.places, self.history, self.is_shared, self.tell,
+                       before_remote_call=self.finish_slow_commit)
 
     # The middle
 
@@ -126,13 +137,25 @@ class Play:
 
                 # A shared mount has committed each change before its call returns.
                 if self.is_shared:
-                    self.wait_until_published(is_patient=False)
+                    self.wait_until_published()
+                else:
+                    self.draw_commit(is_delicate)
+
                 if self.events.total() < EVENTS_MAX and self.draw.random() < (0.4 if is_delicate else 0.03):
                     self.disturb(job)
                     break
 
         if self.loses_power:
             self.cut_power()
+
+    def draw_commit(self, is_delicate):
+        if self.draw.random() < (0.4 if is_delicate else 0.15):
+            if self.slow_commit is not None:
+                self.finish_slow_commit()
+            elif self.draw.random() < 0.3:
+                self.begin_slow_commit()
+            else:
+                self.commit()
 
     def disturb(self, job):
         event = self.draw.choices(["check", "kill", "crash", "restart", "power"], [10, 5, 1, 1, 5 * self.loses_power])[0]
@@ -144,8 +167,11 @@ class Play:
             self.kill(job)
         elif event == "crash":
             self.tell("the node gets SIGKILL, and starts again")
-            self.machine.crash_node()
+            self.node.kill()
+            self.abandon_slow_commit()
+            self.node.start().wait_cluster()
         elif event == "restart":
+            self.finish_slow_commit()
             self.tell("the node restarts")
             self.machine.restart_node()
 
@@ -169,7 +195,42 @@ class Play:
         self.tell("the power is cut")
         self.events["power"] += 1
         self.machine.cut_power()
+        self.abandon_slow_commit()
         raise PowerIsCut
+
+    # Background commits
+
+    def commit(self):
+        self.finish_slow_commit()
+        self.tell("the timer fires")
+        self.places[1].wait_until_idle()
+        self.finish_commit(timer.Commit(self.node, self.volume))
+
+    def finish_commit(self, commit):
+        commit.finish()
+        self.reader.catch_up()
+        self.read_commits(self.oracle)
+
+    def begin_slow_commit(self):
+        """The programs go on while this commit waits for the voter."""
+        self.tell("the timer fires, and the voter stalls")
+        self.places[1].wait_until_idle()
+        self.voter.pause()
+        self.slow_commit = timer.Commit(self.node, self.volume)
+        self.slow_commit.wait_until_captured()
+
+    def finish_slow_commit(self):
+        if self.slow_commit is not None:
+            self.tell("the voter continues")
+            self.voter.resume()
+            self.finish_commit(self.slow_commit)
+            self.slow_commit = None
+
+    def abandon_slow_commit(self):
+        if self.slow_commit is not None:
+            self.voter.resume()
+            self.slow_commit.api.close()
+            self.slow_commit = None
 
     # Comparing
 
@@ -178,20 +239,29 @@ class Play:
             judge.accept(tree)
             self.say(f"     commit {self.reader.seen}" + (f" shows step {judge.instant}" if judge is self.oracle else ""))
 
-    def wait(self, find_missing):
+    def wait_until_published(self):
+        """Waits for commits that need no timer."""
         deadline = time.monotonic() + ARRIVAL_S
         while True:
             is_late = time.monotonic() > deadline
             self.read_commits(self.oracle)
-            missing = find_missing()
+            missing = self.oracle.find_unpublished(is_patient=False)
             if not missing:
                 return
             if is_late:
                 raise Fault("a finished change is not published", "; ".join(missing))
-            time.sleep(POLL_S / 10 if self.is_shared else POLL_S)
+            time.sleep(POLL_S)
 
-    def wait_until_published(self, is_patient):
-        self.wait(lambda: self.oracle.find_unpublished(is_patient))
+    def commit_until_published(self, intervals, is_patient):
+        """The first commit may follow the last step at once, and so has no interval before it."""
+        for interval in range(intervals):
+            if interval > 0:
+                time.sleep(INTERVAL_S)
+            self.commit()
+            missing = self.oracle.find_unpublished(is_patient)
+            if not missing:
+                return
+        raise Fault("a finished change is not published", f"after {intervals} intervals, " + "; ".join(missing))
 
     def check(self):
         if self.mode == RUN_SUCCESS:
@@ -199,22 +269,12 @@ class Play:
 
         is_patient = self.draw.random() < 0.15
         self.tell("another node looks" + (", also for the logs" if is_patient else ""))
-        if self.witness is not None:
-            self.count_intervals()
-        self.wait_until_published(is_patient)
-
-    def count_intervals(self):
-        """A commit with a new line of the witness has begun after all other steps. Counting such commits measures
-        the deadline, however slow the machine is."""
-        for _ in range(INTERVALS):
-            self.witness.write(self.witness_log, b"tick\n")
-            written = self.history.entries[WITNESS].value
-            self.wait(lambda: [] if self.oracle.published.get(WITNESS) == written else ["no commit has the witness's line"])
-
-            missing = self.oracle.find_unpublished(is_patient=False)
-            if not missing:
-                return
-        raise Fault("a finished change is not published", f"after {INTERVALS} intervals, " + "; ".join(missing))
+        if not self.is_shared:
+            self.commit_until_published(INTERVALS, is_patient=False)
+        if is_patient:
+            self.commit_until_published(ARRIVAL_S // INTERVAL_S, is_patient=True)
+        elif self.is_shared:
+            self.wait_until_published()
 
     # The end
 
@@ -223,8 +283,7 @@ class Play:
                 if entry.role.is_unfinished and entry.role.killed_by is not None}
 
     def end(self):
-        if self.witness is not None:
-            self.witness.exit()
+        self.finish_slow_commit()
         self.read_commits(self.oracle)
         killed = self.find_killed_saves()
 
@@ -237,7 +296,7 @@ class Play:
             said, is_published = self.end_run(killed)
 
         if is_published:
-            self.wait_until_published(is_patient=True)
+            self.commit_until_published(ARRIVAL_S // INTERVAL_S, is_patient=True)
         else:
             self.read_commits(self.oracle)
             if self.reader.seen != 1:
@@ -258,7 +317,7 @@ class Play:
         if seen not in self.find_exit_codes(code, killed):
             raise Fault("remora run has the wrong exit code", f"{seen}, with the killed saves {sorted(killed)}")
 
-        # A job that succeeds means all its files.
+        # A job that succeeds means its new files, but never replaces a file by an unfinished one.
         if seen == 0 and not self.is_shared:
             for entry in killed.values():
                 self.history.declare(entry.inode, was_meant=True, is_unfinished=not entry.value)
@@ -266,18 +325,17 @@ class Play:
         return said, seen == 0 or self.mode != RUN_SUCCESS
 
     def find_exit_codes(self, code, killed):
-        """A run fails if SIGKILL has torn a replacement. If other nodes never had the replaced file, it may fail."""
+        """A run fails if a signal has torn a replacement. If other nodes never had the replaced file, it may fail."""
         if code != 0:
             return [code]
 
-        torn = {path: entry for path, entry in killed.items() if entry.role.killed_by == signal.SIGKILL}
-        if not self.is_shared and any(self.oracle.published.get(path) for path in torn):
+        if not self.is_shared and any(self.oracle.published.get(path) for path in killed):
             return [1]
 
         # A shared mount has set aside the files of earlier kills too, although the twin has replaced them since.
         if self.is_shared and any(entry.role.killed_by for state in self.history.states for entry in state.entries.values()):
             return [0, 1]
-        has_replaced = any(any(self.history.versions(path, entry.inode, 0, entry.role.began - 1)) for path, entry in torn.items())
+        has_replaced = any(any(self.history.versions(path, entry.inode, 0, entry.role.began - 1)) for path, entry in killed.items())
         return [0, 1] if has_replaced else [0]
 
     def recover(self):
@@ -287,16 +345,17 @@ class Play:
         self.machine.boot()
 
         def has_settled():
+            timer.Commit(self.node, self.volume).finish()
             with self.node.api() as api:
                 return not any(view["dirty"] or view["pending"] for view in api.call("view.list", volume=self.volume)["views"])
 
         remora.wait_for("the node keeps uncommitted changes after a power cut", has_settled)
         status = self.node.cli("status", check=None).stdout.decode()
         self.node.cli("umount", self.mount, check=None)
-        self.voter.cli("ls", self.volume)  # It has applied every commit then.
+        self.reader.catch_up()
 
         if self.is_shared:
-            self.wait_until_published(is_patient=False)
+            self.wait_until_published()
         else:
             judge = PowerCut(self.oracle)
             self.read_commits(judge)

@@ -24,8 +24,10 @@ class File:
 
 
 class Program:
-    def __init__(self, name, places, history, is_shared, tell):
+    def __init__(self, name, places, history, is_shared, tell, before_remote_call):
+        """`before_remote_call` is called before each step that may have to wait for the voter."""
         self.name, self.history, self.is_shared, self.tell = name, history, is_shared, tell
+        self.before_remote_call = before_remote_call
         self.puppets = [place.start_puppet() for place in places]
         self.files = []
         self.children = []
@@ -96,10 +98,13 @@ class Program:
         return file
 
     def overwrite(self, file, data, offset):
+        self.before_remote_call()
         self._call(f"write {len(data)} bytes at {offset} of {file.name}", "pwrite", file.fd, data, offset)
         self.history.record(Step.CHANGE)
 
     def transact(self, path, journal_mode, value):
+        self.before_remote_call()
+
         # SQLite syncs its directory. In the mount's root, that asks for a commit of this thread's files.
         for file in self.files:
             if "/" not in path and not file.in_thread:

@@ -57,6 +57,7 @@ class Puppet:
     close, fsync, pwrite = os.close, os.fsync, os.pwrite
     mkdir, rmdir, rename, link = os.mkdir, os.rmdir, os.rename, os.link
     flock, exit = fcntl.flock, os._exit
+    chmod, utime = os.chmod, os.utime
 
     def fork(self):
         """The child keeps its copies of the files, as a data loader's worker does. It must not keep tee running."""
@@ -91,6 +92,14 @@ class Puppet:
             self.database = sqlite3.connect(path, isolation_level=None)
             self.database.execute(f"pragma journal_mode={journal_mode}")
         self.database.executescript(f"begin; create table if not exists trials (value); insert into trials values ({value}); commit")
+
+    def select(self, path):
+        self.database = sqlite3.connect(path, isolation_level=None)
+        self.database.execute("select * from sqlite_master").fetchall()
+
+    def disconnect(self):
+        self.database.close()
+        self.database = None
 
 
 def launch(channel, directory):

@@ -10,6 +10,7 @@ import sqlite3
 import tempfile
 
 DIRECTORY = "a directory"
+SET_ASIDE = "lost+found"
 JOURNALS = "-journal", "-wal"
 
 
@@ -52,6 +53,10 @@ def interpret_databases(files):
 
 
 def read_directory(top):
+    return interpret_databases(read_files(top))
+
+
+def read_files(top):
     files = {}
     for directory, _, names in os.walk(top):
         prefix = f"{directory}/"[len(top) + 1:]
@@ -60,19 +65,23 @@ def read_directory(top):
         for name in names:
             with open(f"{directory}/{name}", "rb") as file:
                 files[prefix + name] = file.read()
-    return interpret_databases(files)
+    return files
 
 
 class Reader:
-    """Reads the commits of a volume on another node. It leaves out what was set aside in lost+found."""
+    """Reads the commits of a volume on another node."""
 
     def __init__(self, api, volume):
         self.api, self.volume = api, volume
         self.seen = 0
         self.versions = {}
 
+    def catch_up(self):
+        """A voter hears only a moment after the writer that a commit has succeeded."""
+        self.api.call("view.close", view=self.api.view(self.volume, read_only=True))
+
     def read_new_commits(self):
-        """Yields the tree of each commit that no earlier call has yielded, oldest first."""
+        """Yields the tree of each commit that no earlier call has yielded, oldest first, without lost+found."""
         log = self.api.call("volume.log", name=self.volume, limit=1000, local=True)
         assert not log["more"]
 
@@ -81,18 +90,19 @@ class Reader:
                 return
             if commit["seq"] > self.seen:
                 self.seen = commit["seq"]
-                view = self.api.view(f"{self.volume}@{commit['commit']}")
-                files = self._read(view, "")
-                self.api.call("view.close", view=view)
-                yield interpret_databases(files)
+                files = self.read_files(f"{self.volume}@{commit['commit']}")
+                yield interpret_databases({path: value for path, value in files.items() if not path.startswith(SET_ASIDE)})
+
+    def read_files(self, version):
+        view = self.api.view(version, read_only=True)
+        files = self._read(view, "")
+        self.api.call("view.close", view=view)
+        return files
 
     def _read(self, view, directory):
         files = {}
         for entry in self.api.call("fs.list", view=view, path=directory)["entries"]:
             path = f"{directory}/{entry['name']}".lstrip("/")
-            if path.startswith("lost+found"):
-                continue
-
             if entry["kind"] != "file":
                 files |= {path: DIRECTORY, **self._read(view, path)}
             elif entry["content"] is None:

@@ -115,13 +115,12 @@ class Tokens(Growing):
         store = cache.json(f"/mnt/old/remora up --join {issued['token']} {PATIENT}; remora wait")["store"]
         self.grow()
 
-        if cache.sh("/mnt/old/remora --version") != cache.sh("remora --version"):  # The version changes with the release.
-            self.assertIn("the node still runs", cache.sh("remora status", check=None))
+        self.assertIn("the node still runs", cache.sh("remora status", check=None))
         self.assertEqual(cache.json("remora up")["action"], "restarted")
         self.assertNotIn("the node still runs", cache.sh("remora status", check=None))
         remora.wait_for("the warning", lambda: "gpus depends" in cache.sh("remora status", check=None))
         line = line_of(cache.sh(advice(cache.sh("remora status"), "gpus depends")))
-        self.assertEqual(cache.json(f"/mnt/old/{line}; remora ls v; remora wait")["store"], store)
+        self.assertEqual(cache.json(f"/mnt/old/{line} --downgrade; remora ls v; remora wait")["store"], store)
 
 
 class Booting(Growing):

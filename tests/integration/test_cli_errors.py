@@ -125,32 +125,6 @@ class Usage(Errors):
             self.fails(2, "is older than this program and does not support node.gc; restart the node", "volume", "gc", "--socket", path)
             node.join()
 
-    def test_a_node_that_tells_the_first_page_only(self):
-        """It is of the first version, which has more volumes than one answer holds, and does not know `after`."""
-        path = self.path("first")
-        page = {"volumes": [{"name": "a"}, {"name": "b"}], "more": True}
-
-        def answer():
-            for _ in range(2):
-                connection, _ = listener.accept()
-                with connection:
-                    requests = msgpack.Unpacker()
-                    while data := connection.recv(65536):
-                        requests.feed(data)
-                        for _, number, _, _ in requests:
-                            connection.sendall(msgpack.packb([1, number, None, page]))
-
-        with socket.socket(socket.AF_UNIX) as listener:
-            listener.bind(path)
-            listener.listen()
-            node = threading.Thread(target=answer, daemon=True)
-            node.start()
-            code, out, error = run("volume", "list", "--socket", path)
-            self.assertEqual((code, out), (0, "a\nb\n"))
-            self.assertIn("some are not shown", error)
-            self.assertEqual(json.loads(run("volume", "list", "--json", "--socket", path)[1]), page)
-            node.join()
-
     def test_keys(self):
         key = self.path("key")
         self.assertEqual(run("keygen", key)[0], 0)

@@ -72,13 +72,6 @@ def test_files_without_a_transaction_stand_alone(fs, volume):
     assert [entry.path for entry in volume.listdir()] == ["b"]
 
 
-def test_volumes_of_a_node_that_tells_the_first_page_only(fs, monkeypatch):
-    """As the first version does, whatever it is asked for."""
-    page = {"volumes": [{"name": "a"}, {"name": "b"}], "more": True}
-    monkeypatch.setattr("remora.view.call", lambda *_, **__: page)
-    assert fs.ls("", detail=False) == ["a", "b"]
-
-
 def test_open_files_have_a_size(fs, volume):
     path = f"{volume.name}/f"
     fs.pipe(path, b"0123456789")

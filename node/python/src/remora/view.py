@@ -78,16 +78,13 @@ def call(socket_path: str, method: str, **params: Any) -> Any:
 
 
 def list_volumes(socket_path: str) -> list[dict[str, Any]]:
-    """Returns all volumes, sorted by name. A node of the first release ignores `after`, so only its first page is
-    returned."""
+    """Returns all volumes, sorted by name."""
     volumes: list[dict[str, Any]] = []
     while True:
         after = volumes[-1]["name"] if volumes else ""
         answer = call(socket_path, "volume.list", after=after)
-        if not answer["volumes"] or answer["volumes"][-1]["name"] <= after:
-            return volumes
         volumes += answer["volumes"]
-        if not answer["more"]:
+        if not answer["more"] or not answer["volumes"]:
             return volumes
 
 

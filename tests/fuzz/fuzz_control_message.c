@@ -31,7 +31,8 @@ static void step(struct gossip_control *control, struct replica_kv *kv, struct g
 /* Makes it one of three members of a cluster that has begun. */
 static void join(struct gossip_control *control, struct replica_kv *kv, const struct gossip_principal *from)
 {
-    struct gossip_control_event event = {.kind = GOSSIP_CONTROL_EVENT_MESSAGE, .time = {1, 1}};
+    struct gossip_control_event event = {.kind = GOSSIP_CONTROL_EVENT_MESSAGE,
+                                         .time = {.now_ms = 1, .wall_ms = 1}};
     struct gossip_configuration members = {.epoch = 1,
                                            .phase = GOSSIP_PHASE_FINAL,
                                            .minting = 1,
@@ -68,7 +69,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct gossip_member_options member_options;
     struct gossip_member_record self = {.store = {{1}}, .generation = 1, .endpoint = "tcp://10.0.0.1:7000"};
     struct gossip_principal from = {.store = {{2}}, .role = GOSSIP_ROLE_VOTER, .every_volume = true};
-    struct gossip_control_event event = {.kind = GOSSIP_CONTROL_EVENT_START, .time = {1, 1}};
+    struct gossip_control_event event = {.kind = GOSSIP_CONTROL_EVENT_START,
+                                         .time = {.now_ms = 1, .wall_ms = 1}};
     struct gossip_control *control;
     struct gossip_directory *directory;
     struct gossip_member *member;
@@ -92,13 +94,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (unsigned i = 0; i < 2; i++) { /* as it comes, and twice; then the time that follows */
         event = (struct gossip_control_event){
             .kind = GOSSIP_CONTROL_EVENT_MESSAGE,
-            .time = {2, 2},
+            .time = {.now_ms = 2, .wall_ms = 2},
             .message = {.from = &from, .type = data[0], .payload = payload.data, .size = payload.size}};
         step(control, kv, &event);
-        event = (struct gossip_control_event){.kind = GOSSIP_CONTROL_EVENT_SYNCED, .time = {3, 3}};
+        event = (struct gossip_control_event){.kind = GOSSIP_CONTROL_EVENT_SYNCED,
+                                              .time = {.now_ms = 3, .wall_ms = 3}};
         step(control, kv, &event);
     }
-    event = (struct gossip_control_event){.kind = GOSSIP_CONTROL_EVENT_TIMER, .time = {5000, 5000}};
+    event = (struct gossip_control_event){.kind = GOSSIP_CONTROL_EVENT_TIMER,
+                                          .time = {.now_ms = 5000, .wall_ms = 5000}};
     step(control, kv, &event);
     gossip_control_destroy(&control); /* and what it wrote can be loaded again */
     if (gossip_control_new(&options, kv, member, &self.store, 1, &control) != 0)

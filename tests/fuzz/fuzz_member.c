@@ -51,8 +51,9 @@ static void make_watcher(struct gossip_member *member, const struct replica_id *
         .kind = GOSSIP_CONTACT_ACCEPTED, .store = *store, .address = "10.0.0.2", .is_connected = true};
 
     gossip_member_set_anchors(member, store, 1, 1);
-    step(member, &(struct gossip_member_event){
-                     .kind = GOSSIP_MEMBER_EVENT_CONTACT, .time = {1, 1}, .contact = &contact});
+    step(member, &(struct gossip_member_event){.kind = GOSSIP_MEMBER_EVENT_CONTACT,
+                                               .time = {.now_ms = 1, .wall_ms = 1},
+                                               .contact = &contact});
 }
 
 /* Such a member judges only its anchors, and is judged only by the watchers, which this node is not among. */
@@ -65,7 +66,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct gossip_member_record self = {.store = {{1}}, .generation = 1, .endpoint = "tcp://10.0.0.1:7000"};
     struct gossip_principal from = {.store = {{2}}, .role = GOSSIP_ROLE_VOTER, .every_volume = true};
-    struct gossip_member_event event = {.kind = GOSSIP_MEMBER_EVENT_START, .time = {1, 1}};
+    struct gossip_member_event event = {.kind = GOSSIP_MEMBER_EVENT_START,
+                                        .time = {.now_ms = 1, .wall_ms = 1}};
     struct gossip_member_options options;
     struct gossip_directory *directory;
     struct gossip_member *member;
@@ -86,13 +88,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     replica_buffer_append(&payload, data + 2, size - 2);
     event = (struct gossip_member_event){
         .kind = GOSSIP_MEMBER_EVENT_MESSAGE,
-        .time = {2, 2},
+        .time = {.now_ms = 2, .wall_ms = 2},
         .message = {.from = &from, .type = data[0], .payload = payload.data, .size = payload.size}};
     step(member, &event);
     event.time.now_ms = 3;
     step(member, &event);
     for (uint64_t now_ms = 500; now_ms < 200000; now_ms += 500) { /* all are suspected, buried, forgotten */
-        event = (struct gossip_member_event){.kind = GOSSIP_MEMBER_EVENT_TIMER, .time = {now_ms, now_ms}};
+        event = (struct gossip_member_event){.kind = GOSSIP_MEMBER_EVENT_TIMER,
+                                             .time = {.now_ms = now_ms, .wall_ms = now_ms}};
         step(member, &event);
     }
     member_check_invariants(member);

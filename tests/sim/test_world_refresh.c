@@ -149,7 +149,8 @@ static void tick_for(unsigned seconds)
         clock_ms += 1000;
         for (size_t node = 0; node < NODES; node++)
             if (shells[node].refresh.peer != NULL)
-                gossip_refresh_tick(&shells[node].refresh, (struct gossip_time){clock_ms, clock_ms});
+                gossip_refresh_tick(&shells[node].refresh,
+                                    (struct gossip_time){.now_ms = clock_ms, .wall_ms = clock_ms});
         world_run_for(three.world, 1000);
     }
 }

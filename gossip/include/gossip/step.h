@@ -71,6 +71,7 @@ bool gossip_principal_may(const struct gossip_principal *principal, const char *
 struct gossip_time {
     uint64_t now_ms;
     uint64_t wall_ms;
+    uint32_t wall_fraction_ns; /* since wall_ms, or 0. Only the mtimes of directories need it. */
 };
 
 struct gossip_send {

@@ -74,6 +74,25 @@ enum replica_supply {
 };
 #define REPLICA_SUPPLY_SIZE_MAX 5 /* bytes by which a supply makes its packed op longer */
 
+/* A change of a directory's mtime (replica/map_time.h). Zero: there is none. */
+struct replica_directory_time {
+    /* When it was made, in ns since 1970, but above that of any change which its writer knew. The highest order wins. */
+    uint64_t order;
+    int64_t mtime_ns;
+};
+void replica_op_code_time(struct replica_codec *c, struct replica_directory_time *time);
+bool replica_op_is_later_time(struct replica_directory_time one, struct replica_directory_time other);
+struct replica_directory_time replica_op_later_time(struct replica_directory_time one,
+                                                    struct replica_directory_time other);
+
+/* What an op reports about the mtimes of directories. */
+struct replica_op_times {
+    bool
+        are_given; /* Otherwise replicas estimate them. Views of release 0.7 give none, nor do copies of trees. */
+    struct replica_directory_time parent; /* of the directory that has the op's name */
+    struct replica_directory_time own;    /* of the op's entry, if that is a directory */
+};
+
 /* One change: target becomes entry, or (tombstone) ceases to be. */
 struct replica_op {
     enum replica_target target;
@@ -86,6 +105,7 @@ struct replica_op {
     enum replica_supply supply;
     const uint8_t *writes; /* borrowed: how a shared mount has changed the base; not checked here */
     size_t writes_size;    /* 0: that is unknown. */
+    struct replica_op_times times;
     /* Pointers borrowed; of a tombstone: the last entry if it was a directory, else kind 0 */
     struct replica_entry entry;
 };

@@ -5,7 +5,7 @@
  * again, also after a restart. The taker merges them with what it has, at the next place in its order: as one
  * commit whose ops carry stamps of their own. It adopts the whole once the map is durable: only then does it
  * show anything, and what it shows to open views stays. What an image carries is the winners, tombstones
- * included, and the known commit ids; history stays behind. A mark in the log says that an image has begun;
+ * included, the known commit ids and the times of directories; history stays behind. A mark in the log says that an image has begun;
  * while it stands nothing but parts may be written to the map. A taker that crashed or gave up on the way
  * takes out of the map what was written, whatever it does next.
  *
@@ -31,7 +31,8 @@ struct replica_image {
     uint64_t floor; /* removals up to this hlc may have been forgotten */
     uint64_t
         ids_from; /* it has the ids of all commits with this hlc or a higher one; 0: of those above the floor */
-    bool is_lean; /* The parts and the totals omit the trees of tags: replica/lean.h. */
+    bool is_lean;   /* The parts and the totals omit the trees of tags: replica/lean.h. */
+    bool has_times; /* Further parts carry the times of directories: replica/map_time.h. */
 };
 void replica_image_give_description(const struct replica_volume *volume, struct replica_image *ret_image);
 /* The image is lean only if the volume has any trees. */
@@ -53,6 +54,10 @@ int replica_image_give_part(const struct replica_volume *volume, uint64_t apply_
 int replica_image_give_lean_part(const struct replica_volume *volume, uint64_t apply_seq,
                                  const uint8_t *position, size_t n, struct replica_buffer *out,
                                  size_t *reads);
+/* For a giver that stores all parts in their order: replaces the position of `part` by that of the next one, and returns its size;
+ * 0: there is none. */
+size_t replica_image_give_advance(const struct replica_image *image, const struct replica_buffer *part,
+                                  uint8_t position[REPLICA_IMAGE_POSITION_MAX], size_t n);
 /* Whether the volume can still give the parts of the image with that place and floor. */
 bool replica_image_give_is_possible(const struct replica_volume *volume, uint64_t apply_seq, uint64_t floor);
 
@@ -64,6 +69,7 @@ struct replica_image_progress {
     struct replica_totals merged; /* of what is here with it */
     struct replica_map_run run;
     bool has_removed_trees;
+    bool is_at_times; /* Only the times of directories are left. */
     /* Set after replica_image_begin if the image replaces the state (replica/rewind.h): the view for which
      * the contents of the replaced versions are kept. Zero: the image is merged */
     struct replica_id rescue;

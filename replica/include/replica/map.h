@@ -46,7 +46,14 @@ struct replica_version {
     struct replica_entry entry; /* points into bytes; of a LINK in a shown read: the object's entry */
     struct replica_id object;   /* of a shown LINK: its object, else zero */
     uint32_t links;             /* of a shown file: how many live names its object has; 1 without an object */
+    struct replica_directory_time
+        time; /* of a directory that a view's lookup or listing shows; may be zero */
 };
+/* The mtime that users see. That of a directory's entry is not updated when its names change (replica/map_time.h). */
+static inline int64_t replica_version_mtime_ns(const struct replica_version *version)
+{
+    return version->time.order != 0 ? version->time.mtime_ns : version->entry.mtime_ns;
+}
 void replica_version_init(struct replica_version *version);
 void replica_version_close(struct replica_version *version);
 
@@ -111,6 +118,7 @@ struct replica_map_run {
     char parent[REPLICA_PATH_MAX + 1];
     size_t parent_size;
     int64_t change;
+    struct replica_directory_time time; /* the latest that the run's ops have reported for the parent */
     /* Before this apply_seq, the map has no version with a key in between these two; 0: no such range is known. */
     uint64_t gap_seq;
     uint8_t gap_low[REPLICA_MAP_GAP_MAX], gap_high[REPLICA_MAP_GAP_MAX];

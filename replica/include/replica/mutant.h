@@ -194,6 +194,8 @@
     X(FORGET_REMOVALS_AT_ONCE, "what was removed is remembered until nothing older can come")                \
     X(KEEP_WHAT_AN_IMAGE_LACKS, "what an image lacks was removed, if its giver may have forgotten that")     \
     X(IMAGE_WITHOUT_IDS, "an image brings the known commit ids")                                             \
+    X(IMAGE_WITHOUT_TIMES, "an image brings the times of directories")                                       \
+    X(LAST_DIRECTORY_TIME_WINS, "a directory keeps its latest time, whatever the order of deltas")           \
     X(COLLECT_AT_ONCE, "a content is found unnamed twice before it is collected")                            \
     X(DELETE_WITHOUT_CHECK, "an ordered deletion is checked again after the step's batch")                   \
     X(COUNT_DEAD_NEEDS, "a need record counts only while its owner is live")                                 \

@@ -61,9 +61,9 @@ struct replica_views; /* all views of a store */
  * earlier version wrote. Errors: CORRUPT, IO, NOSPACE, NOMEM. */
 int replica_view_table_new(struct replica_kv *log, struct replica_kv *map, struct replica_views **ret_views);
 void replica_view_table_destroy(struct replica_views **views);
-/* What people call the time, in milliseconds since 1970. To be told before views are written to: directories
- * that a write makes by itself get it. */
-void replica_view_table_set_time(struct replica_views *views, uint64_t wall_ms);
+/* What people call the time, in milliseconds since 1970 and the nanoseconds beyond them. To be told before views are written to:
+ * it becomes the mtime of a directory whose names a write changes, and of one that a write makes by itself. */
+void replica_view_table_set_time(struct replica_views *views, uint64_t wall_ms, uint32_t fraction_ns);
 
 enum replica_view_version_kind {
     REPLICA_VIEW_LATEST,
@@ -250,10 +250,8 @@ int replica_view_list_at(struct replica_view *view, uint64_t apply_seq, struct r
 int replica_view_lookup_by_commit(struct replica_view *view, struct replica_path path,
                                   const struct replica_id *commit, struct replica_version *ret_version);
 
-/* When a commit of the snapshot last changed path: the entry's mtime, or the time of the commit that removed it. Errors:
- * NOTFOUND, IO, CORRUPT, NOMEM. */
-int replica_view_lookup_change_time(struct replica_view *view, struct replica_path path,
-                                    int64_t *ret_time_ns);
+/* Whether path exists in only one of the view's snapshot and the earlier one `since`. True also if that cannot be read. */
+bool replica_view_lookup_came_or_went(struct replica_view *view, struct replica_path path, uint64_t since);
 
 /* Every version that is kept of path (replica_map_history), newest first. */
 int replica_view_lookup_history(struct replica_view *view, struct replica_path path,
@@ -265,11 +263,11 @@ int replica_view_lookup_history(struct replica_view *view, struct replica_path p
  * parent), NOTDIR, PERM (a hard link in a view with REPLICA_VIEW_NO_LINKS). */
 /* Creates or replaces path by entry (kind any but LINK; a file's blob may be DRAFT). Other names of a file
  * that is replaced keep it. Errors: ISDIR (a non-directory over a directory), EXISTS (a directory over a
- * non-directory); a directory over a directory changes its metadata. */
+ * non-directory); a directory over a directory changes its metadata, and sets its mtime. */
 int replica_view_put(struct replica_view *view, struct replica_path path, const struct replica_entry *entry,
                      struct replica_kv_batch *log);
 /* The same, but a file that is there changes under all its names: what writing to it does, and setting its
- * mode. */
+ * mode. A directory keeps the mtime that it shows. */
 int replica_view_write(struct replica_view *view, struct replica_path path, const struct replica_entry *entry,
                        struct replica_kv_batch *log);
 /* Like replica_view_put, for a version that this view shows or showed. A restart keeps a copy of committed data even if

@@ -1,7 +1,7 @@
 /* One change of a commit, and lists of them.
  *
  * Op: array [target, path or object, base, entry or nil, last directory entry or nil, extends?, writes?,
- * brings data?, has uploaded it?]. */
+ * brings data?, has uploaded it?, times?]. */
 #include "replica/delta.h"
 
 #include "replica/error.h"
@@ -53,6 +53,59 @@ static void code_optional_items(struct replica_codec *c, struct replica_op *op)
     code_supply(c, &op->supply);
 }
 
+/* The mtime is left out if it equals the order, as it does unless a program has set it. */
+void replica_op_code_time(struct replica_codec *c, struct replica_directory_time *time)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &time->order, UINT64_MAX);
+    if (replica_codec_has_more(c, time->mtime_ns != (int64_t)time->order))
+        replica_codec_int(c, &time->mtime_ns);
+    else if (replica_codec_is_decoding(c))
+        time->mtime_ns = (int64_t)time->order;
+    replica_codec_end(c);
+}
+
+bool replica_op_is_later_time(struct replica_directory_time one, struct replica_directory_time other)
+{
+    if (one.order != other.order)
+        return one.order > other.order;
+    return one.mtime_ns > other.mtime_ns;
+}
+
+struct replica_directory_time replica_op_later_time(struct replica_directory_time one,
+                                                    struct replica_directory_time other)
+{
+    return replica_op_is_later_time(other, one) ? other : one;
+}
+
+static void code_times(struct replica_codec *c, struct replica_op_times *times)
+{
+    replica_codec_begin(c);
+    replica_op_code_time(c, &times->parent);
+    if (replica_codec_has_more(c, times->own.order != 0))
+        replica_op_code_time(c, &times->own);
+    replica_codec_end(c);
+}
+
+/* Older releases accept any array here, so malformed times only count as missing. */
+static void code_optional_times(struct replica_codec *c, struct replica_op_times *times)
+{
+    struct replica_op_times decoded = {.are_given = true};
+    const uint8_t *bytes;
+    size_t n;
+
+    if (!has_item(c, times->are_given, REPLICA_PACK_ARRAY))
+        return;
+    if (!replica_codec_is_decoding(c)) {
+        code_times(c, times);
+        return;
+    }
+
+    replica_codec_raw(c, &bytes, &n);
+    if (REPLICA_DECODE(bytes, n, code_times, &decoded) == 0)
+        *times = decoded;
+}
+
 void replica_op_code(struct replica_codec *c, struct replica_op *op)
 {
     if (replica_codec_is_decoding(c))
@@ -72,6 +125,7 @@ void replica_op_code(struct replica_codec *c, struct replica_op *op)
         replica_codec_require(c, op->tombstone))
         replica_entry_code(c, &op->entry);
     code_optional_items(c, op);
+    code_optional_times(c, &op->times);
     replica_codec_end(c);
     if (replica_codec_is_decoding(c))
         replica_codec_require(c, replica_op_is_sound(op));

@@ -8,6 +8,7 @@
 #include "replica/mutant.h"
 #include "replica/view_aside.h"
 #include "replica/view_shown.h"
+#include "view/view_times.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -249,9 +250,10 @@ int replica_view_table_new(struct replica_kv *log, struct replica_kv *map, struc
     return 0;
 }
 
-void replica_view_table_set_time(struct replica_views *views, uint64_t wall_ms)
+void replica_view_table_set_time(struct replica_views *views, uint64_t wall_ms, uint32_t fraction_ns)
 {
     views->wall_ms = wall_ms;
+    views->wall_ns = wall_ms * 1000000 + fraction_ns;
 }
 
 void replica_view_table_destroy(struct replica_views **views)
@@ -304,7 +306,9 @@ static int sweep(struct replica_view *view, uint64_t high, size_t max, struct re
     if (view->swept.size == 0)
         view_index_generation_key(view, 0, &view->swept);
     rv = view_index_forget_records(view, &view->swept, high, max, log, ret_left);
-    return rv != 0 || *ret_left ? rv : view_own_forget(view, max, log, ret_left);
+    if (rv == 0 && !*ret_left)
+        rv = view_own_forget(view, max, log, ret_left);
+    return rv != 0 || *ret_left ? rv : view_times_forget(view, max, log, ret_left);
 }
 
 /* Hides all records of the overlay, and saves the view. A sweep then deletes them. */

@@ -8,7 +8,8 @@
  *   J view                                    the journal of the commit in flight
  *   c view inverted-lowest-generation         a commit of this view that no snapshot covers yet
  *   m view generation                         a directory that was moved or removed whole
- *   x, y, D, each with view ff                a fence, as long as there is the view: a cursor that passes the
+ *   T view 00 directory                       the note of a directory's mtime (view_times.h)
+ *   x, y, D, T, each with view ff             a fence, as long as there is the view: a cursor that passes the
  *                                             last record stops here. Else it would pass over all that was
  *                                             deleted from the next view, too, which can take tens of
  *                                             milliseconds */
@@ -171,6 +172,10 @@ struct replica_view {
         struct replica_path_set found; /* split directories that are to be reported */
         struct replica_list reports;   /* their notes */
     } unseen;
+    struct view_times {      /* view_times.c */
+        uint64_t writes;     /* of notes, since they were last deleted or the view was loaded */
+        uint64_t last_touch; /* a hash of the last note, if that was for a change of names; else 0 */
+    } times;
     struct view_bases bases;
     struct view_limit limit;
     struct view_tentative tentative;
@@ -224,7 +229,7 @@ struct replica_views {
     struct replica_tag_kv tags;  /* over the map */
     struct replica_view **items; /* sorted by id */
     size_t n, capacity;
-    uint64_t wall_ms;                  /* as it was last told */
+    uint64_t wall_ms, wall_ns;         /* as it was last told */
     replica_view_limit_fn find_limits; /* may be NULL */
     void *limits_context;
     struct replica_view_quota_hook *quota_hook;     /* may be NULL */

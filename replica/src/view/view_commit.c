@@ -196,11 +196,11 @@ static int flush_op(struct op_builder *builder)
     op.tombstone = builder->record.tombstone;
     if (!op.tombstone || builder->record.entry.kind == REPLICA_KIND_DIRECTORY)
         op.entry = builder->record.entry;
-    writes_view_pack_op(builder->view, op, builder->ops);
+    rv = writes_view_pack_op(builder->view, op, builder->ops);
     (*builder->op_count)++;
     if (!op.tombstone && op.entry.kind == REPLICA_KIND_FILE)
         *builder->byte_count += op.entry.size;
-    return builder->ops->failed ? REPLICA_E_NOMEM : 0;
+    return builder->ops->failed ? REPLICA_E_NOMEM : rv;
 }
 
 /* What the record knows of its base may be for an older one of the same target to tell. */

@@ -81,7 +81,7 @@ void view_index(const struct replica_view *view, const struct map_key *overlay_k
 
 void view_index_fence(const struct replica_view *view, bool add, struct replica_kv_batch *log)
 {
-    for (const char *prefix = "xyD"; *prefix != '\0'; prefix++) {
+    for (const char *prefix = "xyDT"; *prefix != '\0'; prefix++) {
         struct map_key key;
         map_key_start(&key, *prefix, &view->info.options.id);
         map_key_append(&key, "\xff", 1);

@@ -2,6 +2,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "view/view_times.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -361,6 +362,8 @@ int view_list_page(struct replica_view *view, struct replica_path dir, struct ma
 }
 
 struct counted {
+    struct replica_view *view;
+    struct replica_path dir; /* whole */
     list_visit_fn visit;
     void *context;
     size_t n;
@@ -370,9 +373,20 @@ static int count_shown(void *context, struct replica_path key, struct replica_pa
                        const struct replica_version *version)
 {
     struct counted *counted = context;
+    struct replica_version timed = *version;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path full;
     (void)key;
+
+    if (version->entry.kind == REPLICA_KIND_DIRECTORY &&
+        replica_path_join(counted->dir, name, text, &full) == 0) {
+        const int rv = view_times_show(counted->view, full, &timed);
+        if (rv != 0)
+            return rv;
+    }
+
     counted->n++;
-    return counted->visit(counted->context, name, version);
+    return counted->visit(counted->context, name, &timed);
 }
 
 int view_list_open(struct replica_view *view, struct replica_path dir, char ret_text[REPLICA_PATH_MAX + 1],
@@ -398,7 +412,7 @@ int view_list_open(struct replica_view *view, struct replica_path dir, char ret_
 int replica_view_list(struct replica_view *view, struct replica_path dir, struct replica_path after,
                       size_t max, size_t *reads, bool *ret_more, list_visit_fn visit, void *context)
 {
-    struct counted counted = {.visit = visit, .context = context};
+    struct counted counted = {.view = view, .visit = visit, .context = context};
     struct map_place place = {.n = after.size};
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
@@ -412,6 +426,7 @@ int replica_view_list(struct replica_view *view, struct replica_path dir, struct
     if (rv != 0)
         return rv;
 
+    counted.dir = full;
     do
         rv = view_list_page(view, full, &place, max - counted.n, VIEW_LOOKS_MAX, reads, ret_more, count_shown,
                             &counted);

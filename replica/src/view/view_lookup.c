@@ -2,6 +2,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "view/view_times.h"
 
 #include <assert.h>
 #include <string.h>
@@ -286,6 +287,8 @@ int replica_view_lookup(struct replica_view *view, struct replica_path path,
         rv = parents_shown(view, full, view->info.options.sub.size + 1);
     if (rv == 0)
         rv = view_lookup_child(view, full, ret_version);
+    if (rv == 0)
+        rv = view_times_show(view, full, ret_version);
     if (rv == REPLICA_E_NOTFOUND &&
         path.size == 0) { /* a sub-path that does not exist yet is an empty directory */
         replica_version_close(ret_version);
@@ -324,31 +327,27 @@ int replica_view_lookup_by_commit(struct replica_view *view, struct replica_path
     return rv != 0 ? rv : replica_map_history_version_by(&map, full, commit, ret_version);
 }
 
-/* An entry's mtime is more exact than the time of its commit, unless a program has preserved an old mtime. */
-static int64_t change_time_ns(const struct replica_version *version)
+static int is_live_at(const struct replica_map *map, struct replica_path full, uint64_t seq,
+                      bool *ret_is_live)
 {
-    const int64_t day_ns = INT64_C(86400) * 1000000000;
-    const int64_t commit_ns =
-        version->time_ms < INT64_MAX / 1000000 ? (int64_t)version->time_ms * 1000000 : INT64_MAX;
-    const int64_t mtime_ns = version->entry.mtime_ns;
-    return !version->tombstone && mtime_ns < commit_ns && mtime_ns > commit_ns - day_ns ? mtime_ns
-                                                                                        : commit_ns;
+    const struct replica_target_name name = view_name_of(full);
+    struct replica_version version = {0};
+
+    const int rv = replica_map_get(map, &name, seq, &version);
+    *ret_is_live = rv == 0 && !version.tombstone;
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-int replica_view_lookup_change_time(struct replica_view *view, struct replica_path path, int64_t *ret_time_ns)
+bool replica_view_lookup_came_or_went(struct replica_view *view, struct replica_path path, uint64_t since)
 {
     const struct replica_map map = view_volume_map(view);
-    struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
-    struct replica_version version;
     char text[REPLICA_PATH_MAX + 1];
-    int rv = view_full_path(view, path, text, &name.path);
-    replica_version_init(&version);
-    if (rv == 0)
-        rv = replica_map_get(&map, &name, view->info.options.snapshot, &version);
-    if (rv == 0)
-        *ret_time_ns = change_time_ns(&version);
-    replica_version_close(&version);
-    return rv;
+    struct replica_path full;
+    bool was_live, is_live;
+
+    return view_full_path(view, path, text, &full) != 0 || is_live_at(&map, full, since, &was_live) != 0 ||
+           is_live_at(&map, full, view->info.options.snapshot, &is_live) != 0 || was_live != is_live;
 }
 
 int replica_view_lookup_history(struct replica_view *view, struct replica_path path,

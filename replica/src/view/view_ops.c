@@ -158,11 +158,11 @@ static int add_op(struct adding *adding, struct replica_path path, bool tombston
         op.entry = *entry;
     if (view_snapshot_is_blind(adding->view, adding->state->graft) && !REPLICA_MUTANT(BLIND_GRAFT_HAS_BASES))
         op.base = (struct replica_stamp){0}; /* What it replaces is reported as a lost version. */
-    writes_view_pack_op(adding->view, op, adding->ops);
+    const int rv = writes_view_pack_op(adding->view, op, adding->ops);
     ++*adding->op_count;
     if (!tombstone && entry->kind == REPLICA_KIND_FILE)
         *adding->byte_count += entry->size;
-    return adding->ops->failed ? REPLICA_E_NOMEM : 0;
+    return adding->ops->failed ? REPLICA_E_NOMEM : rv;
 }
 
 /* The stamp of what this commit changes there. */

@@ -3,6 +3,7 @@
 
 #include "metadata/entry.h"
 #include "replica/error.h"
+#include "view/view_times.h"
 #include "view/view_trace.h"
 
 #include <assert.h>
@@ -461,9 +462,10 @@ struct record_change {
     const struct replica_target_name *name;
     const struct replica_entry *entry;
     bool tombstone, kept;
-    struct replica_path from; /* not empty: the file moves here from that path */
-    bool continues;           /* The entry is the same file as the one at the target. */
-    bool may_trail;           /* The tombstone is a plain removal (replica/view_removals.h). */
+    struct replica_path from;             /* not empty: the file moves here from that path */
+    const struct replica_version *source; /* what was shown there */
+    bool continues;                       /* The entry is the same file as the one at the target. */
+    bool may_trail;                       /* The tombstone is a plain removal (replica/view_removals.h). */
 };
 
 static void copy_mark(const struct view_record *from, struct view_record *to)
@@ -586,7 +588,11 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
         view_limit_note(view, change->name->path, !change->tombstone - existed,
                         generation != view->generations.stage);
     *ret_size = write_record(view, &overlay, &record, log);
-    return log->failed ? REPLICA_E_NOMEM : 0;
+
+    const struct view_times_change timed = {change->name, &record, change->source,
+                                            change->from, existed, change->continues};
+    rv = view_times_note(view, &timed, log);
+    return log->failed ? REPLICA_E_NOMEM : rv;
 }
 
 static int put_newest(struct replica_view *view, const struct record_change *change,
@@ -659,8 +665,10 @@ int view_record_arrive(struct replica_view *view, const struct replica_target_na
                        struct replica_kv_batch *log)
 {
     const struct replica_entry entry = view_rename_entry(shown);
-    return put_newest(
-        view, &(struct record_change){name, &entry, .kept = view_rename_is_kept(shown), .from = from}, log);
+    return put_newest(view,
+                      &(struct record_change){name, &entry, .kept = view_rename_is_kept(shown), .from = from,
+                                              .source = shown},
+                      log);
 }
 
 int view_record_stage_arrival(struct replica_view *view, const struct replica_target_name *name,
@@ -668,6 +676,8 @@ int view_record_stage_arrival(struct replica_view *view, const struct replica_ta
                               struct replica_kv_batch *log)
 {
     const struct replica_entry entry = view_rename_entry(shown);
-    return put_staged(
-        view, &(struct record_change){name, &entry, .kept = view_rename_is_kept(shown), .from = from}, log);
+    return put_staged(view,
+                      &(struct record_change){name, &entry, .kept = view_rename_is_kept(shown), .from = from,
+                                              .source = shown},
+                      log);
 }

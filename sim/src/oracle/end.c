@@ -329,6 +329,7 @@ static void check_node(struct world *world, size_t node)
             memcmp(hash, state->totals.state_hash, sizeof hash) != 0)
             world_fail(world, "node %zu: the running state hash is not that of a full scan", node);
         check_usage(world, node, v);
+        oracle_times_end(world, node, v);
     }
 }
 

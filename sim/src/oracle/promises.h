@@ -202,6 +202,9 @@ struct replica_hash ledger_target_of(const struct replica_op *op);
 void ledger_each_op(const struct delta_seen *delta, int (*visit)(void *context, const struct replica_op *op),
                     void *context);
 
+/* times.c: compares a node's replica with an equal one of a lower node. */
+void oracle_times_end(struct world *world, size_t node, size_t volume);
+
 /* replica.c */
 void oracle_replica_look(struct world *world, size_t node, size_t volume);
 void oracle_replica_sent(struct world *world, size_t node, const struct gossip_send *send,

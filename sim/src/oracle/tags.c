@@ -2,6 +2,7 @@
  * tree into the pointer, in place of the name of its source. */
 #include "oracle/promises.h"
 
+#include "replica/map_time.h"
 #include "replica/tag_note.h"
 #include "replica/tag_store.h"
 
@@ -31,10 +32,19 @@ static int digest_name(void *context, struct replica_path name, const struct rep
     int rv = 0;
     if (oracle_purge_is_secret(name))
         return 0;
+
+    /* A directory counts with the mtime that it shows. */
+    const bool is_directory = version->entry.kind == REPLICA_KIND_DIRECTORY;
+    struct replica_version shown = *version;
+    if (is_directory)
+        rv = replica_path_join(below.dir, name, text, &below.dir);
+    if (is_directory && rv == 0)
+        rv = replica_map_time_get(below.map, below.dir, below.seq, &shown.time);
+    shown.entry.mtime_ns = replica_version_mtime_ns(&shown);
+
     replica_pack_str(below.out, name.text, name.size);
-    replica_entry_pack(below.out, &version->entry);
-    if (version->entry.kind == REPLICA_KIND_DIRECTORY &&
-        (rv = replica_path_join(below.dir, name, text, &below.dir)) == 0)
+    replica_entry_pack(below.out, &shown.entry);
+    if (is_directory && rv == 0)
         rv = list_directory(&below, digest_name, &below);
     replica_pack_uint(below.out, version->links);
     return rv;

@@ -206,7 +206,7 @@ class Reload:
             file.unchanged_at_ns = 0  # At most a directory above it was renamed, which does not change the file.
         if origin is not None and not origin.has_exact_times:
             file.has_exact_times = False
-        # A directory's mtime is published only if a program sets it, so a changed directory may show the published time or the reload's.
+        # A reload may advance the mtime of a changed directory by a microsecond.
         if file.kind == stat.S_IFDIR and (origin is not file or self._was_changed(file, entry)):
             file.has_exact_times = False
         if replaced is not None and replaced.kind == file.kind and file is not replaced and entry.inode not in self.kept:

@@ -157,8 +157,8 @@ class Oracle:
         compare_identities(statuses)
 
     def compare_published(self, actual: Tree, expected: Tree, published_mtime_ns: Callable[[str], int]) -> None:
-        """Change times are not published, and a directory's mtime only if a program has set it. A mount may show the time of a reload
-        in its place, so `published_mtime_ns` reads it from the volume."""
+        """Change times are not published. A reload may advance a directory's mtime by a microsecond, so `published_mtime_ns` reads it
+        from the volume."""
         statuses = compare_contents("on the other node", actual, expected)
         for what, (ours, theirs) in statuses.items():
             file = self.model.file_of(theirs)

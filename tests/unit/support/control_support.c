@@ -335,7 +335,7 @@ static int step_control(struct control_net *net, size_t i, struct gossip_control
     struct gossip_update update;
     int rv;
     gossip_update_init(&update);
-    event->time = (struct gossip_time){net->now_ms, net->now_ms + 1000000};
+    event->time = (struct gossip_time){.now_ms = net->now_ms, .wall_ms = net->now_ms + 1000000};
     event->batch = node->batch + 1;
     rv = gossip_control_step(node->control, event, &update);
     if (!net->without_log)
@@ -357,7 +357,7 @@ static void step_member(struct control_net *net, size_t i, struct gossip_member_
 {
     struct gossip_update update;
     gossip_update_init(&update);
-    event->time = (struct gossip_time){net->now_ms, net->now_ms + 1000000};
+    event->time = (struct gossip_time){.now_ms = net->now_ms, .wall_ms = net->now_ms + 1000000};
     assert_int_equal(gossip_member_step(net->nodes[i].member, event, &update), 0);
     take(net, i, &update);
     gossip_update_close(&update);

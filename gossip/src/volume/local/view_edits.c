@@ -101,7 +101,7 @@ void view_edits_step(struct view_edits *edits, struct gossip_time time, struct g
     int rv;
     if (edit == NULL)
         return;
-    replica_view_table_set_time(edits->quorum->views, time.wall_ms);
+    replica_view_table_set_time(edits->quorum->views, time.wall_ms, time.wall_fraction_ns);
     view = edit->closing ? replica_view_find_to_close(edits->quorum->views, &edit->view)
                          : replica_view_find(edits->quorum->views, &edit->view);
     if (view == NULL)

@@ -52,14 +52,14 @@ static int give_image_part(const struct replica_volume *volume, struct bundle *b
     struct replica_buffer *position = &bundle->give.position;
     const int rv = (image->is_lean ? replica_image_give_lean_part : replica_image_give_part)(
         volume, image->apply_seq, position->data, position->size, part, reads);
-    struct replica_pack_reader reader = {.data = part->data, .size = part->size};
-    const uint8_t *next;
-    size_t n;
+    uint8_t next[REPLICA_IMAGE_POSITION_MAX];
     if (rv != 0)
         return rv;
-    replica_pack_read_array(&reader, 2, &n);
-    replica_pack_read_bin(&reader, REPLICA_IMAGE_POSITION_MAX, &next, &n);
-    assert(!reader.failed);
+
+    assert(position->size <= sizeof next);
+    if (position->size > 0)
+        memcpy(next, position->data, position->size);
+    const size_t n = replica_image_give_advance(image, part, next, position->size);
     replica_buffer_clear(position);
     return replica_buffer_append(position, next, n);
 }

@@ -373,7 +373,8 @@ static void run_change(struct shared_view *state, struct shared_call *call)
 static int run_changes(struct shared_view *state)
 {
     struct shared_call *call;
-    replica_view_table_set_time(state->shared->quorum->views, state->shared->running->time.wall_ms);
+    const struct gossip_time time = state->shared->running->time;
+    replica_view_table_set_time(state->shared->quorum->views, time.wall_ms, time.wall_fraction_ns);
     if (state->running != NULL && state->running->token == 0) { /* Its edit is half done. */
         shared_fail_call(state, &state->queue, state->running, REPLICA_E_CANCELLED, "");
         shared_batch_requeue(state);

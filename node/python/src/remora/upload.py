@@ -74,6 +74,13 @@ class _Sender:
         self.finish()
         self._view.call("fs.mkdir", writes=True, path=path, parents=True)
 
+    def restore_mtimes(self, directories: list[dict[str, Any]]) -> None:
+        """Puts these entries once more, after all the files that change their mtimes."""
+        if directories:
+            self.finish()
+        for entry in directories:
+            self.add(entry)
+
     def finish(self) -> None:
         if self._entries:
             self._send()
@@ -204,16 +211,19 @@ class BatchUpload:
 
         def send(sender: _Sender) -> None:
             is_empty = True
+            directories = []
             for path, is_directory in _walk(local, recursive):
                 is_empty = False
                 source, target = os.path.join(local, path), f"{remote}/{path}"
                 if is_directory:
-                    sender.add({"path": target, "kind": "directory", **_attributes(os.stat(source))})
+                    directories.append({"path": target, "kind": "directory", **_attributes(os.stat(source))})
+                    sender.add(directories[-1])
                 else:
                     follow = os.path.islink(source) and os.path.isfile(source) and _leads_out(local, path)
                     _send_path(sender, source, target, None, follow)
             if is_empty:
                 sender.make_directory(remote)
+            sender.restore_mtimes(directories)
 
         self._add(send)
 

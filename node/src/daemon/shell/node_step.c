@@ -349,6 +349,16 @@ void node_step_report_reads(struct node *node)
             service->hooks->report_reads(self, node->peer);
 }
 
+static struct gossip_time read_clocks(void)
+{
+    struct timespec wall;
+
+    clock_gettime(CLOCK_REALTIME, &wall);
+    return (struct gossip_time){.now_ms = node_now_ms(),
+                                .wall_ms = (uint64_t)wall.tv_sec * 1000 + (uint64_t)wall.tv_nsec / 1000000,
+                                .wall_fraction_ns = (uint32_t)(wall.tv_nsec % 1000000)};
+}
+
 void node_step(struct node *node, struct gossip_peer_event *event)
 {
     bool was_failed = node->failed != 0;
@@ -359,7 +369,7 @@ void node_step(struct node *node, struct gossip_peer_event *event)
     assert(!node->stepping);
     node_step_report_reads(node);
     node->stepping = true;
-    event->time = (struct gossip_time){.now_ms = node_now_ms(), .wall_ms = node_wall_ms()};
+    event->time = read_clocks();
     event->batch = node->batch + 1;
     event->synced = node->synced;
     gossip_update_clear(&node->update);

@@ -486,13 +486,12 @@ void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *v
         return;
     struct replica_view *shown = replica_view_find(mounts_views(mounts), view);
     while (replica_pack_read_str(&reader, REPLICA_PATH_MAX, &path.text, &path.size) == 0) {
-        int64_t changed_ns;
-        if (shown == NULL || replica_view_lookup_change_time(shown, path, &changed_ns) != 0)
-            changed_ns = 0;
-        mount_inodes_names_reloaded(&mount->inodes, &path, changed_ns);
+        const bool came_or_went =
+            shown == NULL || replica_view_lookup_came_or_went(shown, path, reloaded.before);
+        mount_inodes_names_reloaded(&mount->inodes, &path, came_or_went);
     }
     if (!reloaded.is_complete)
-        mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
+        mount_inodes_names_reloaded(&mount->inodes, NULL, true);
 }
 
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,

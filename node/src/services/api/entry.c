@@ -65,7 +65,7 @@ void api_entry_pack(struct api_pack *out, struct replica_contents *contents, con
     api_pack_uint(out, "mode", entry->mode);
     api_pack_uint(out, "uid", entry->uid);
     api_pack_uint(out, "gid", entry->gid);
-    api_pack_int(out, "mtime_ns", entry->mtime_ns);
+    api_pack_int(out, "mtime_ns", replica_version_mtime_ns(version));
     api_pack_uint(out, "size",
                   entry->kind == REPLICA_KIND_FILE      ? entry->size
                   : entry->kind == REPLICA_KIND_SYMLINK ? entry->target_size

@@ -313,21 +313,55 @@ static int copy_entry(struct change *change, struct replica_path to, const struc
     return linked || change->log->bytes.size > EDIT_BYTES_MAX ? WALK_STOP : 0;
 }
 
+/* Where the copy of a path goes. Errors: TOOBIG. */
+static int find_copy(const struct change *change, struct replica_path path,
+                     char ret_text[REPLICA_PATH_MAX + 1], struct replica_path *ret_to)
+{
+    const size_t skip = change->path.path.size;
+    assert(path.size >= skip);
+
+    *ret_to = (struct replica_path){ret_text, change->to.path.size + path.size - skip};
+    if (ret_to->size > REPLICA_PATH_MAX)
+        return REPLICA_E_TOOBIG;
+    memcpy(ret_text, change->to.text, change->to.path.size);
+    memcpy(ret_text + change->to.path.size, path.text + skip,
+           path.size - skip); /* with its slash: the root is never copied */
+    return 0;
+}
+
 static int copy_entered(void *context, struct replica_path path, const struct replica_version *version)
 {
     struct change *change = context;
-    char text[2 * REPLICA_PATH_MAX + 2];
-    struct replica_path to = {text, change->to.path.size + path.size - change->path.path.size};
-    size_t skip = change->path.path.size;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path to;
     assert(path.size > change->path.path.size); /* the root of the copy was made by begin_copy */
+
     if (api_call_is_gone(change->call))
         return REPLICA_E_CANCELLED;
-    if (to.size > REPLICA_PATH_MAX)
-        return REPLICA_E_TOOBIG;
-    memcpy(text, change->to.text, change->to.path.size);
-    memcpy(text + change->to.path.size, path.text + skip,
-           path.size - skip); /* with its slash: the root is never copied */
-    return copy_entry(change, to, version);
+    const int rv = find_copy(change, path, text, &to);
+    return rv != 0 ? rv : copy_entry(change, to, version);
+}
+
+/* The copy of a directory gets its source's mtime after its last name, which would change it. */
+static int copy_left(void *context, struct replica_path path)
+{
+    const struct change *change = context;
+    struct replica_version source = {0}, copy = {0};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path to;
+
+    int rv = find_copy(change, path, text, &to);
+    if (rv == 0)
+        rv = replica_view_lookup(change->in, path, &source);
+    if (rv == 0)
+        rv = replica_view_lookup(change->in, to, &copy);
+    if (rv == 0 && copy.entry.kind == REPLICA_KIND_DIRECTORY) {
+        copy.entry.mtime_ns = replica_version_mtime_ns(&source);
+        rv = replica_view_put(change->in, to, &copy.entry, change->log);
+    }
+    replica_version_close(&source);
+    replica_version_close(&copy);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* Another caller has removed the copy. */
 }
 
 static int begin_copy(struct change *change)
@@ -348,6 +382,7 @@ static int begin_copy(struct change *change)
             api_fs_walk_init(&change->walk, &change->path);
             change->walk.context = change;
             change->walk.enter = copy_entered;
+            change->walk.leave = copy_left;
             change->walking = true;
             rv = REPLICA_E_AGAIN;
         }

@@ -116,7 +116,10 @@ static int edit_set(void *state, struct replica_view *view, struct replica_kv_ba
         rv = REPLICA_E_STALE;
     if (rv == 0) {
         set_attributes(writing, &version.entry);
-        rv = replica_view_write(view, writing->path.path, &version.entry, log);
+        if (writing->dates && version.entry.kind == REPLICA_KIND_DIRECTORY)
+            rv = replica_view_put(view, writing->path.path, &version.entry, log);
+        else
+            rv = replica_view_write(view, writing->path.path, &version.entry, log);
     }
     replica_version_close(&version);
     return rv;

@@ -28,6 +28,7 @@ static uint64_t measure_change(void)
                                   .base = {.hlc = UINT64_MAX},
                                   .extends = true,
                                   .supply = REPLICA_SUPPLY_UPLOADED,
+                                  .times = {.are_given = true, .parent = {UINT64_MAX, INT64_MIN}},
                                   .entry = entry};
     struct replica_buffer out;
     uint64_t size;

@@ -158,6 +158,7 @@ int map_version_decode(const uint8_t *data, size_t n, struct replica_version *ve
     version->lost = false;
     memset(&version->object, 0, sizeof version->object);
     version->links = 1;
+    version->time = (struct replica_directory_time){0};
     return REPLICA_RECORD_DECODE(version->bytes.data, n, code_version, version);
 }
 

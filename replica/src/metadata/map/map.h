@@ -10,6 +10,7 @@
  *   n volume object name-key 00 inverted-seq  from then on the name is (01) or is not (00) a link of the
  *                                             object
  *   d volume directory 00 inverted-seq    how many live names it has from then on (8 bytes)
+ *   t volume directory 00 source 00 inverted-seq  its time from then on (replica/map_time.h)
  * target-key: 00 object, or 01 parent 00 name. */
 #ifndef REPLICA_SRC_MAP_H
 #define REPLICA_SRC_MAP_H
@@ -103,6 +104,27 @@ int map_apply_filtered(const struct replica_map *map, struct map_filter *filter,
 /* Records that a directory has n live names from seq on. */
 void map_apply_put_children(const struct replica_map *map, struct replica_path dir, uint64_t seq, uint64_t n,
                             struct replica_kv_batch *pending);
+
+/* The times of directories. map_time.c. Errors: CORRUPT, IO, NOMEM. */
+enum map_time_source { MAP_TIME_OF_ENTRY = 'e', MAP_TIME_OF_NAMES = 'n' };
+#define MAP_TIME_SOURCE_SIZE 2 /* in a key: 00, and the source */
+/* The key without its place; and the directory in a whole key, which it borrows. */
+void map_time_key(const struct replica_id *volume, struct replica_path dir, enum map_time_source source,
+                  struct map_key *ret_key);
+int map_time_parse_key(const uint8_t *key, size_t n, struct replica_path *ret_dir);
+/* Whether the op can change a time: link objects and tags do not. */
+bool map_time_is_kept(const struct replica_op *op);
+/* Records the times of such an op, whether it wins or not. Unless it is on the root, it must have been added to the run. */
+int map_time_apply(const struct replica_map *map, const struct replica_apply *apply,
+                   const struct replica_op *op, struct replica_map_run *run, struct replica_kv_batch *pending,
+                   size_t *reads);
+/* Records a time from seq on; the second only if it is later than the one before seq. */
+void map_time_put(const struct replica_map *map, struct replica_path dir, enum map_time_source source,
+                  uint64_t seq, struct replica_directory_time time, struct replica_kv_batch *pending);
+int map_time_raise(const struct replica_map *map, struct replica_path dir, enum map_time_source source,
+                   uint64_t seq, struct replica_directory_time time, struct replica_kv_batch *pending);
+/* Whether any state that the map still has can show the directory. */
+int map_time_is_needed(const struct replica_map *map, struct replica_path dir, bool *ret_is_needed);
 
 /* A version that is written refers to its content, if it has one … */
 void map_reference_put(const struct replica_map *map, const struct replica_apply *apply,

@@ -214,6 +214,7 @@ int map_apply_run_add(struct replica_map_run *run, struct replica_path path, int
     if (!run->any) {
         run->any = true;
         run->change = 0;
+        run->time = (struct replica_directory_time){0};
         run->parent_size = parent.size;
         if (parent.size > 0)
             memcpy(run->parent, parent.text, parent.size);
@@ -471,8 +472,11 @@ int map_apply_filtered(const struct replica_map *map, struct map_filter *filter,
     *reads += 2;
     if (rv == 0 || rv == REPLICA_E_NOTFOUND) {
         const int change = map_apply_over(map, apply, op, rv == 0 ? &before : NULL, pending, totals);
-        rv = change == 0 ? 0 : map_apply_run_add(run, op->path, change, write_children, &counting);
+        const bool is_in_run = change != 0 || (map_time_is_kept(op) && op->path.size > 0);
+        rv = is_in_run ? map_apply_run_add(run, op->path, change, write_children, &counting) : 0;
     }
+    if (rv == 0 && map_time_is_kept(op))
+        rv = map_time_apply(map, apply, op, run, pending, reads);
     replica_version_close(&before);
     return rv == 0 && pending->failed ? REPLICA_E_NOMEM : rv;
 }

@@ -189,6 +189,20 @@ static bool is_at_kept_place(const struct map_sweep *sweep, const struct replica
     return false;
 }
 
+/* The newest time of a directory goes after its last version. */
+static int sweep_time(struct sweeping *sweeping, const uint8_t *key, size_t n)
+{
+    struct replica_path dir;
+    bool is_needed = true;
+
+    int rv = map_time_parse_key(key, n, &dir);
+    if (rv == 0)
+        rv = map_time_is_needed(sweeping->map, dir, &is_needed);
+    *sweeping->reads += 1;
+    sweeping->sweep->nothing = rv == 0 && !is_needed;
+    return rv;
+}
+
 static int sweep_record(struct sweeping *sweeping, const struct replica_scan *scan, uint64_t superseded)
 {
     struct map_sweep *sweep = sweeping->sweep;
@@ -204,6 +218,8 @@ static int sweep_record(struct sweeping *sweeping, const struct replica_scan *sc
             rv = sweep_version(sweeping, key, n, superseded, &version);
         sweep->at_hlc = version.stamp.hlc;
         replica_version_close(&version);
+    } else if (superseded == UINT64_MAX && key[0] == 't') {
+        rv = sweep_time(sweeping, key, n);
     } else if (superseded == UINT64_MAX) { /* a count of 0, or a name that is no link any more */
         static const uint8_t none[8];
         sweep->nothing = value_n <= sizeof none && memcmp(value, none, value_n) == 0;
@@ -297,7 +313,7 @@ static int sweep_marks(struct sweeping *sweeping, char prefix, size_t *left)
 int map_sweep(const struct replica_map *map, struct map_sweep *sweep, size_t max, size_t *reads,
               struct replica_kv_batch *pending)
 {
-    static const char PREFIXES[] = {'d', 'e', 'f', 'n', 'x', 'j'};
+    static const char PREFIXES[] = {'d', 'e', 'f', 'n', 't', 'x', 'j'};
     struct sweeping sweeping = {.map = map, .sweep = sweep, .pending = pending, .reads = reads};
     size_t left = max;
     int rv = replica_kv_cursor_open(map->kv, &sweeping.inner);

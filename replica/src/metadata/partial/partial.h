@@ -18,6 +18,8 @@ struct slice_record {
     const uint8_t *object; /* of a hard link: the version of its object, if that has one */
     size_t object_n;
     uint32_t links;
+    /* replica/map_time.h; either may be zero. The root need not have a version, so the first name carries its time. */
+    struct replica_directory_time time, root_time;
 };
 void slice_code_record(struct replica_codec *c, struct slice_record *record);
 

@@ -56,6 +56,21 @@ static int put_link(struct adding *adding, const struct slice_record *record)
     return rv != 0 ? rv : put_version(adding, &adding->object);
 }
 
+static int put_time(struct adding *adding, struct replica_path dir, struct replica_directory_time time)
+{
+    struct replica_buffer value = {0};
+    struct map_key key;
+
+    if (time.order == 0)
+        return 0;
+
+    map_time_key(&adding->layer->volume, dir, MAP_TIME_OF_ENTRY, &key);
+    REPLICA_ENCODE(&value, replica_op_code_time, &time);
+    const int rv = value.failed ? REPLICA_E_NOMEM : put_record(adding, &key, value.data, value.size);
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_EXISTS ? 0 : rv;
+}
+
 static int add_count(struct adding *adding, const struct slice_record *record)
 {
     struct map_key key;
@@ -81,7 +96,11 @@ static int add_version(struct adding *adding, const struct slice_record *record)
         rv = cut_part_parse(object, sizeof object, record->object, record->object_n, &adding->object);
     if (rv != 0 || adding->log == NULL)
         return rv;
-    rv = put_version(adding, item);
+    rv = put_time(adding, (struct replica_path){"", 0}, record->root_time);
+    if (rv == 0)
+        rv = put_time(adding, item->name.path, record->time);
+    if (rv == 0)
+        rv = put_version(adding, item);
     return rv == 0 && record->object_n > 0 ? put_link(adding, record) : rv;
 }
 

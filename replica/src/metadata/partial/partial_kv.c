@@ -120,13 +120,14 @@ static void partial_cursor_seek(struct replica_kv_cursor *base, const void *byte
         seek_reference(cursor, key, n);
         return;
     }
-    if (n <= PARTIAL_HEAD || (key[0] != 'd' && key[0] != 'e' && key[0] != 'n'))
+    if (n <= PARTIAL_HEAD || (key[0] != 'd' && key[0] != 'e' && key[0] != 'n' && key[0] != 't'))
         cursor->rv = REPLICA_E_UNAVAILABLE; /* No layer has the other records of a map. */
     if (cursor->rv != 0)
         return;
-    cursor->section = key[0] == 'n' || (key[0] == 'e' && key[PARTIAL_HEAD] == 0) ? 0
-                      : kv->is_catalog                                           ? REPLICA_SLICE_CATALOG
-                                                                                 : key[0];
+    /* Link objects and times come with the names that lead to them, and have no ranges of their own. */
+    cursor->section = key[0] == 'n' || key[0] == 't' || (key[0] == 'e' && key[PARTIAL_HEAD] == 0) ? 0
+                      : kv->is_catalog ? REPLICA_SLICE_CATALOG
+                                       : key[0];
     if (cursor->section != 0)
         enter_range(cursor, key + PARTIAL_HEAD, n - PARTIAL_HEAD);
     if (cursor->rv != 0)

@@ -93,9 +93,14 @@ void slice_code_record(struct replica_codec *c, struct slice_record *record)
     replica_codec_begin(c);
     replica_codec_bin(c, &record->key, &record->key_n, REPLICA_PATH_MAX + 2);
     replica_codec_bin(c, &record->value, &record->value_n, REPLICA_KV_VALUE_MAX);
-    if (replica_codec_has_more(c, record->object_n > 0)) {
+    const bool has_times = record->time.order != 0 || record->root_time.order != 0;
+    if (replica_codec_has_more(c, record->object_n > 0 || has_times)) {
         replica_codec_bin(c, &record->object, &record->object_n, REPLICA_KV_VALUE_MAX);
         replica_codec_uint(c, &record->links, MAP_LINKS_MAX);
+    }
+    if (replica_codec_has_more(c, has_times)) {
+        replica_op_code_time(c, &record->time);
+        replica_op_code_time(c, &record->root_time);
     }
     replica_codec_end(c);
 }

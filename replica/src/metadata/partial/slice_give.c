@@ -3,6 +3,7 @@
 #include "metadata/partial/partial.h"
 
 #include "replica/catalog.h"
+#include "replica/map_time.h"
 #include "replica/purge.h"
 
 #include <string.h>
@@ -103,6 +104,28 @@ static int add_object(struct giving *giving, const struct replica_id *object, st
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* Unlike versions, times are not corrected. A source that is not exact may give those of commits that the snapshot lacks. */
+static int add_times(struct giving *giving, struct replica_path path, struct slice_record *record)
+{
+    static const struct replica_slice_key ROOT = {3, {REPLICA_SLICE_NAMES, 1, 0}};
+    struct slice_source *source = &giving->source;
+
+    if (source->snapshot->tag[0] != '\0' || giving->slice->from.bytes[0] != REPLICA_SLICE_NAMES)
+        return 0;
+
+    if (giving->records->size == 0 && replica_slice_key_compare(&giving->slice->from, &ROOT) <= 0) {
+        const int rv =
+            replica_map_time_get(&source->map, (struct replica_path){"", 0}, source->seq, &record->root_time);
+        if (rv != 0)
+            return rv;
+    }
+
+    if (giving->version.entry.kind != REPLICA_KIND_DIRECTORY)
+        return 0;
+    source->seeks++;
+    return replica_map_time_get(&source->map, path, source->seq, &record->time);
+}
+
 static int give_version(struct giving *giving, struct slice_record record, uint64_t seq)
 {
     struct replica_version *version = &giving->version;
@@ -118,6 +141,8 @@ static int give_version(struct giving *giving, struct slice_record record, uint6
         rv = slice_source_correct_version(&giving->source, &name, version);
     if (rv == 0 && !version->tombstone && version->entry.kind == REPLICA_KIND_LINK)
         rv = add_object(giving, &version->entry.object, &record);
+    if (rv == 0)
+        rv = add_times(giving, name.path, &record);
     record.value = version->bytes.data;
     record.value_n = version->bytes.size;
     if (rv == 0)

@@ -25,7 +25,7 @@ int replica_volume_erase_map(struct replica_kv *kv, const struct replica_id *vol
     const struct replica_map erased = {.kv = kv, .volume = *volume};
     size_t left = RECORDS_MAX;
     int rv = 0;
-    for (const char *tag = "defghjmnx" /* ascending */; rv == 0 && *tag != '\0'; tag++) {
+    for (const char *tag = "defghjmntx" /* ascending */; rv == 0 && *tag != '\0'; tag++) {
         struct map_key prefix;
         map_key_start(&prefix, *tag, volume);
         struct replica_scan scan =

@@ -61,6 +61,9 @@ struct archive_snapshot {
     uint64_t *changed_places;
     size_t changed_n, changed_capacity;
     struct replica_buffer directory;
+    /* The latest estimate of that directory's time (replica/map_time.h), which an archive does not have, and its place. */
+    struct replica_directory_time time;
+    uint64_t time_place;
 };
 void archive_snapshot_close(struct archive_snapshot *snapshot);
 /* Errors: MALFORMED (the winners are not in order), NOMEM. */

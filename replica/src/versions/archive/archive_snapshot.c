@@ -6,6 +6,7 @@
 #include "versions/archive/archive.h"
 
 #include "replica/error.h"
+#include "replica/map_time.h"
 
 #include <stdlib.h>
 
@@ -42,6 +43,10 @@ static void end_directory(struct archive_snapshot *snapshot, const struct replic
         map_apply_put_children(map, path, place, names, pending);
     }
     snapshot->changed_n = 0;
+
+    if (snapshot->time.order != 0)
+        map_time_put(map, path, MAP_TIME_OF_NAMES, snapshot->time_place, snapshot->time, pending);
+    snapshot->time = (struct replica_directory_time){0};
 }
 
 static int count_name(struct archive_snapshot *snapshot, const struct replica_map *map, int change,
@@ -70,6 +75,16 @@ static int count_name(struct archive_snapshot *snapshot, const struct replica_ma
 
 /* Versions */
 
+static struct replica_op op_of(const struct cut_item *item)
+{
+    return (struct replica_op){.target = item->name.target,
+                               .path = item->name.path,
+                               .object = item->name.object,
+                               .base = item->version.base,
+                               .tombstone = item->version.tombstone,
+                               .entry = item->version.entry};
+}
+
 /* Returns the change in the number of names, as map_apply_over does. */
 static int merge(struct archive_snapshot *snapshot, const struct replica_map *map,
                  const struct cut_item *item, uint64_t place, const struct replica_version *before,
@@ -78,12 +93,7 @@ static int merge(struct archive_snapshot *snapshot, const struct replica_map *ma
     const struct replica_version *version = &item->version;
     const struct replica_apply apply = {
         .apply_seq = place, .stamp = version->stamp, .node = version->node, .time_ms = version->time_ms};
-    const struct replica_op op = {.target = item->name.target,
-                                  .path = item->name.path,
-                                  .object = item->name.object,
-                                  .base = version->base,
-                                  .tombstone = version->tombstone,
-                                  .entry = version->entry};
+    const struct replica_op op = op_of(item);
     return map_apply_over(map, &apply, &op, before, pending, &snapshot->totals);
 }
 
@@ -91,7 +101,22 @@ static int write_winner(struct archive_snapshot *snapshot, const struct replica_
                         const struct replica_version *before, struct replica_kv_batch *pending)
 {
     const int change = merge(snapshot, map, &snapshot->winner, snapshot->winner_place, before, pending);
-    return change == 0 ? 0 : count_name(snapshot, map, change, pending);
+    const struct replica_op op = op_of(&snapshot->winner);
+
+    const int rv = change == 0 ? 0 : count_name(snapshot, map, change, pending);
+    if (rv != 0 || !map_time_is_kept(&op))
+        return rv;
+
+    const struct replica_op_times times = replica_map_time_estimate(&op, snapshot->winner.version.time_ms);
+    if (times.own.order != 0)
+        map_time_put(map, op.path, MAP_TIME_OF_ENTRY, snapshot->winner_place, times.own, pending);
+
+    /* Only a name that was counted lies in the current directory. */
+    if (change != 0 && replica_op_is_later_time(times.parent, snapshot->time)) {
+        snapshot->time = times.parent;
+        snapshot->time_place = snapshot->winner_place;
+    }
+    return 0;
 }
 
 static int keep_winner(struct archive_snapshot *snapshot, const struct archive_item *item)

@@ -45,10 +45,12 @@ void replica_image_code(struct replica_codec *c, struct replica_image *image)
     replica_codec_uint(c, &image->hlc_high, UINT64_MAX);
     replica_codec_uint(c, &image->last_commit_ms, UINT64_MAX);
     replica_codec_uint(c, &image->floor, UINT64_MAX);
-    if (replica_codec_has_more(c, image->ids_from != 0 || image->is_lean))
+    if (replica_codec_has_more(c, image->ids_from != 0 || image->is_lean || image->has_times))
         replica_codec_uint(c, &image->ids_from, UINT64_MAX);
-    if (replica_codec_has_more(c, image->is_lean))
+    if (replica_codec_has_more(c, image->is_lean || image->has_times))
         replica_codec_bool(c, &image->is_lean);
+    if (replica_codec_has_more(c, image->has_times))
+        replica_codec_bool(c, &image->has_times);
     replica_codec_end(c);
 }
 
@@ -56,7 +58,8 @@ void image_code_item(struct replica_codec *c, struct image_item *item)
 {
     replica_codec_begin(c);
     replica_codec_uint(c, &item->kind, UINT8_MAX);
-    replica_codec_require(c, item->kind == POSITION_MAP || item->kind == POSITION_COMMITS);
+    replica_codec_require(c, item->kind == POSITION_MAP || item->kind == POSITION_COMMITS ||
+                                 item->kind == POSITION_TIMES);
     replica_codec_bin(c, &item->suffix, &item->suffix_n, REPLICA_IMAGE_POSITION_MAX);
     replica_codec_bin(c, &item->value, &item->value_n, REPLICA_KV_VALUE_MAX);
     replica_codec_end_exact(c);
@@ -189,6 +192,7 @@ static int merge(struct taking *taking, const struct replica_version *version, c
                              &taking->progress->run, taking->reads);
 }
 
+/* The op reports no times, and asks for no estimate. */
 static struct replica_op op_on(const struct replica_target_name *name, const struct replica_version *version)
 {
     return (struct replica_op){.target = name->target,
@@ -196,6 +200,7 @@ static struct replica_op op_on(const struct replica_target_name *name, const str
                                .object = name->object,
                                .base = version->base,
                                .tombstone = version->tombstone,
+                               .times.are_given = true,
                                .entry = version->entry};
 }
 
@@ -330,6 +335,8 @@ static int take_version(struct taking *taking, const uint8_t *suffix, size_t suf
         version.stamp = removed_by(taking->image);
     if (rv == 0) {
         op = op_on(&name, &version);
+        /* A giver of release 0.7 has no times, but its versions tell when most names came or went. */
+        op.times.are_given = taking->image->has_times;
         rv = merge(taking, &version, &op);
     }
     if (rv == 0) {
@@ -360,6 +367,17 @@ static int take_commit(struct taking *taking, const uint8_t *suffix, size_t suff
     return rv;
 }
 
+static int take_item(struct taking *taking, const struct image_item *item)
+{
+    if (item->kind == POSITION_MAP)
+        return take_version(taking, item->suffix, item->suffix_n, item->value, item->value_n);
+    if (item->kind == POSITION_COMMITS)
+        return take_commit(taking, item->suffix, item->suffix_n, item->value, item->value_n);
+
+    ++*taking->reads;
+    return image_times_take(taking->volume, item, replaces(taking->progress), taking->map);
+}
+
 /* Items from progress->offset on. */
 static int take_items(struct taking *taking, struct replica_pack_reader *reader)
 {
@@ -371,9 +389,7 @@ static int take_items(struct taking *taking, struct replica_pack_reader *reader)
             return REPLICA_E_AGAIN;
         if (REPLICA_READ(reader, image_code_item, &item) != 0)
             return REPLICA_E_MALFORMED;
-        rv = item.kind == POSITION_MAP
-                 ? take_version(taking, item.suffix, item.suffix_n, item.value, item.value_n)
-                 : take_commit(taking, item.suffix, item.suffix_n, item.value, item.value_n);
+        rv = take_item(taking, &item);
         if (rv != 0)
             return rv;
         taking->left--;
@@ -434,6 +450,13 @@ int replica_image_take(struct replica_volume *volume, const struct replica_image
     taking.versions = (struct replica_scan)MAP_SCAN(volume->map.kv, prefix, MAP_VERSION_SIZE);
     seek_behind_last(&taking);
     rv = take_items(&taking, &reader);
+    if (rv == 0 && *ret_n == 0 && image->has_times && !progress->is_at_times &&
+        !REPLICA_MUTANT(IMAGE_WITHOUT_TIMES)) { /* image_times.c */
+        static const uint8_t FIRST_TIME[] = {POSITION_TIMES};
+        progress->is_at_times = true;
+        *ret_next = FIRST_TIME;
+        *ret_n = sizeof FIRST_TIME;
+    }
     if (rv == 0 && *ret_n == 0)
         rv = take_end(&taking);
     if (rv == 0)

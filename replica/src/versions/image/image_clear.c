@@ -23,7 +23,7 @@ static int forget_reference(const struct replica_volume *volume, const uint8_t *
     return rv;
 }
 
-/* Removes one record of the map if it belongs to what is cleared. Keys of versions and counts end with their
+/* Removes one record of the map if it belongs to what is cleared. Keys of versions, counts and times end with their
  * place in the order, inverted. */
 static int clear_record(const struct replica_volume *volume, const struct replica_scan *scan,
                         struct replica_kv_batch *map)
@@ -43,7 +43,7 @@ int replica_image_clear(struct replica_volume *volume, size_t *reads, struct rep
     struct map_key prefix;
     size_t left = RECORDS_MAX;
     assert(volume->image_seq != 0);
-    for (const char *tag = "den" /* ascending */; *tag != '\0'; tag++) {
+    for (const char *tag = "dent" /* ascending */; *tag != '\0'; tag++) {
         map_key_start(&prefix, *tag, &volume->state.id);
         struct replica_scan scan =
             MAP_SCAN(volume->map.kv, prefix, 0, .position = at, .left = &left, .reads = reads);

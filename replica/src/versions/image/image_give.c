@@ -21,6 +21,7 @@ void replica_image_give_description(const struct replica_volume *volume, struct 
     ret_image->floor = state->swept_floor;
     ret_image->ids_from = volume->forgotten_hlc == state->swept_floor ? 0 : volume->forgotten_hlc + 1;
     ret_image->is_lean = state->is_lean;
+    ret_image->has_times = image_times_exist(volume);
 }
 
 void replica_image_give_lean_description(const struct replica_volume *volume, struct replica_image *ret_image)
@@ -55,22 +56,12 @@ bool replica_image_give_is_possible(const struct replica_volume *volume, uint64_
            apply_seq >= volume->purge.state.erased_seq;
 }
 
-struct part {
-    bool is_lean;
-    struct replica_buffer items;
-    size_t count;
-    /* Where the next part begins: a kind, then the end of a key; empty: there is no next part. */
-    uint8_t next[REPLICA_IMAGE_POSITION_MAX];
-    size_t next_n;
-};
-
-static bool part_is_full(const struct part *part)
+bool image_give_is_full(const struct image_part *part)
 {
     return part->count >= REPLICA_IMAGE_PART_ITEMS || part->items.size >= REPLICA_IMAGE_PART_SIZE;
 }
 
-/* The next part will go on behind this key, whether this one got an item for it or not. */
-static int part_go_on(struct part *part, enum position_kind kind, const uint8_t *suffix, size_t n)
+int image_give_go_on(struct image_part *part, enum position_kind kind, const uint8_t *suffix, size_t n)
 {
     if (n + 1 > sizeof part->next)
         return REPLICA_E_CORRUPT;
@@ -81,7 +72,13 @@ static int part_go_on(struct part *part, enum position_kind kind, const uint8_t 
     return 0;
 }
 
-static void part_add(struct part *part, const struct replica_scan *scan)
+void image_give_add(struct image_part *part, const struct image_item *item)
+{
+    REPLICA_ENCODE(&part->items, image_code_item, item);
+    part->count++;
+}
+
+static void part_add(struct image_part *part, const struct replica_scan *scan)
 {
     const struct image_item item = {.kind = part->next[0],
                                     .suffix = part->next + 1,
@@ -89,12 +86,11 @@ static void part_add(struct part *part, const struct replica_scan *scan)
                                     .value = scan->value,
                                     .value_n = scan->value_n};
     assert(part->next_n > 0); /* the next part goes on behind what is added */
-    REPLICA_ENCODE(&part->items, image_code_item, &item);
-    part->count++;
+    image_give_add(part, &item);
 }
 
 /* Whether a version's key is of the target that was dealt with last. */
-static bool part_is_at(const struct part *part, const uint8_t *key, size_t n)
+static bool part_is_at(const struct image_part *part, const uint8_t *key, size_t n)
 {
     const size_t head = 1 + REPLICA_ID_SIZE, target_n = n - head - MAP_VERSION_SIZE;
     return part->next_n == 1 + target_n && memcmp(part->next + 1, key + head, target_n) == 0;
@@ -116,9 +112,9 @@ static void skip_versions(struct replica_scan *scan, bool past_all, uint64_t app
 
 /* The scan is at a target's newest version. Adds the newest one that is not newer than apply_seq, if there is one,
  * and moves on. Returns as replica_scan_next. */
-static bool give_target(struct replica_scan *scan, uint64_t apply_seq, struct part *part)
+static bool give_target(struct replica_scan *scan, uint64_t apply_seq, struct image_part *part)
 {
-    scan->rv = part_go_on(part, POSITION_MAP, scan->rest, scan->rest_n - MAP_VERSION_SIZE);
+    scan->rv = image_give_go_on(part, POSITION_MAP, scan->rest, scan->rest_n - MAP_VERSION_SIZE);
     if (scan->rv != 0)
         return false;
     if (~map_key_number(scan) > apply_seq) {
@@ -135,7 +131,7 @@ static bool give_target(struct replica_scan *scan, uint64_t apply_seq, struct pa
 /* Adds the versions that were shown as of apply_seq. If all targets it looks at are newer, the part has no
  * items and only says where to go on. */
 static int give_map(const struct replica_volume *volume, uint64_t apply_seq, const uint8_t *after,
-                    size_t after_n, struct part *part, size_t *reads)
+                    size_t after_n, struct image_part *part, size_t *reads)
 {
     struct map_key seek;
     size_t left = TARGETS_MAX;
@@ -151,7 +147,7 @@ static int give_map(const struct replica_volume *volume, uint64_t apply_seq, con
             has_record = replica_scan_next(&scan);
         } else if (part->is_lean && lean_skip_trees(&scan)) {
             has_record = replica_scan_next(&scan);
-        } else if (part_is_full(part) || left-- == 0) {
+        } else if (image_give_is_full(part) || left-- == 0) {
             scan.rv = REPLICA_E_AGAIN;
         } else {
             has_record = give_target(&scan, apply_seq, part);
@@ -161,7 +157,7 @@ static int give_map(const struct replica_volume *volume, uint64_t apply_seq, con
 }
 
 static int give_commits(const struct replica_volume *volume, const uint8_t *after, size_t after_n,
-                        struct part *part, size_t *reads)
+                        struct image_part *part, size_t *reads)
 {
     struct replica_id id = {{0}};
     if (after_n != 0 && after_n != REPLICA_ID_SIZE)
@@ -173,8 +169,9 @@ static int give_commits(const struct replica_volume *volume, const uint8_t *afte
     while (replica_scan_next(&scan) && scan.key_n == seek.size) {
         if (after_n > 0 && memcmp(scan.rest, after, after_n) == 0)
             continue;
-        scan.rv = part_is_full(part) ? REPLICA_E_AGAIN
-                                     : part_go_on(part, POSITION_COMMITS, scan.rest, REPLICA_ID_SIZE);
+        scan.rv = image_give_is_full(part)
+                      ? REPLICA_E_AGAIN
+                      : image_give_go_on(part, POSITION_COMMITS, scan.rest, REPLICA_ID_SIZE);
         if (scan.rv == 0)
             part_add(part, &scan);
     }
@@ -184,18 +181,21 @@ static int give_commits(const struct replica_volume *volume, const uint8_t *afte
 static int give_part(const struct replica_volume *volume, uint64_t apply_seq, bool is_lean,
                      const uint8_t *position, size_t n, struct replica_buffer *out, size_t *reads)
 {
-    struct part part = {.is_lean = is_lean};
+    struct image_part part = {.is_lean = is_lean};
     int rv;
-    if (n > REPLICA_IMAGE_POSITION_MAX ||
-        (n > 0 && position[0] != POSITION_MAP && position[0] != POSITION_COMMITS))
+    if (n > REPLICA_IMAGE_POSITION_MAX || (n > 0 && position[0] != POSITION_MAP &&
+                                           position[0] != POSITION_COMMITS && position[0] != POSITION_TIMES))
         return REPLICA_E_MALFORMED;
     replica_buffer_init(&part.items);
     if (n == 0 || position[0] == POSITION_MAP) {
         rv = give_map(volume, apply_seq, n == 0 ? NULL : position + 1, n == 0 ? 0 : n - 1, &part, reads);
         if (rv == 0)
-            rv = part_go_on(&part, POSITION_COMMITS, NULL, 0) != 0 ? REPLICA_E_CORRUPT : REPLICA_E_AGAIN;
-    } else {
+            rv =
+                image_give_go_on(&part, POSITION_COMMITS, NULL, 0) != 0 ? REPLICA_E_CORRUPT : REPLICA_E_AGAIN;
+    } else if (position[0] == POSITION_COMMITS) {
         rv = give_commits(volume, position + 1, n - 1, &part, reads);
+    } else {
+        rv = image_times_give(volume, apply_seq, position + 1, n - 1, &part, reads);
     }
     if (rv == 0 || rv == REPLICA_E_AGAIN) {
         replica_pack_array(out, 2);
@@ -218,4 +218,24 @@ int replica_image_give_lean_part(const struct replica_volume *volume, uint64_t a
                                  const uint8_t *position, size_t n, struct replica_buffer *out, size_t *reads)
 {
     return give_part(volume, apply_seq, true, position, n, out, reads);
+}
+
+size_t replica_image_give_advance(const struct replica_image *image, const struct replica_buffer *part,
+                                  uint8_t position[REPLICA_IMAGE_POSITION_MAX], size_t n)
+{
+    struct replica_pack_reader reader = {.data = part->data, .size = part->size};
+    const bool is_at_times = n > 0 && position[0] == POSITION_TIMES;
+    const uint8_t *next;
+    size_t fields, next_n;
+
+    replica_pack_read_array(&reader, 2, &fields);
+    replica_pack_read_bin(&reader, REPLICA_IMAGE_POSITION_MAX, &next, &next_n);
+    assert(!reader.failed);
+
+    if (next_n == 0 && image->has_times && !is_at_times) {
+        position[0] = POSITION_TIMES;
+        return 1;
+    }
+    memcpy(position, next, next_n);
+    return next_n;
 }

@@ -24,18 +24,6 @@ static void put_spare_record(const struct replica_volume *volume, uint64_t numbe
     log->failed = log->failed || value->failed;
 }
 
-static void take_position(struct replica_spare_writer *writer, const struct replica_buffer *part)
-{
-    struct replica_pack_reader reader;
-    const uint8_t *next;
-    size_t fields;
-    replica_pack_reader_init(&reader, part->data, part->size);
-    replica_pack_read_array(&reader, 2, &fields);
-    replica_pack_read_bin(&reader, sizeof writer->position, &next, &writer->position_n);
-    assert(!reader.failed);
-    memcpy(writer->position, next, writer->position_n);
-}
-
 int replica_spare_write(const struct replica_volume *volume, struct replica_spare_writer *writer,
                         size_t *reads, struct replica_kv_batch *log)
 {
@@ -52,7 +40,7 @@ int replica_spare_write(const struct replica_volume *volume, struct replica_spar
                                  reads);
     if (rv == 0) {
         put_spare_record(volume, ++writer->parts_n, &value, log);
-        take_position(writer, &value);
+        writer->position_n = replica_image_give_advance(image, &value, writer->position, writer->position_n);
         rv = writer->position_n > 0 ? REPLICA_E_AGAIN : 0;
     }
     if (rv == 0) {

@@ -8,6 +8,7 @@
  * generations, and the object's number of links is right in each. */
 #include "versions/tag/tag.h"
 
+#include "replica/map_time.h"
 #include "replica/purge.h"
 #include "view/view.h"
 
@@ -227,6 +228,20 @@ static void count_entry(struct replica_tag_totals *totals, const struct replica_
     totals->bytes += sign * (entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
 }
 
+/* A tag has no times beside its entries, so these get the mtime that the source shows. */
+static int show_mtime(const struct tag_side *source, struct replica_path path, struct replica_entry *entry)
+{
+    struct replica_directory_time time = {0};
+    char text[REPLICA_PATH_MAX + 1];
+
+    int rv = replica_path_join(source->root, path, text, &path);
+    if (rv == 0 && !replica_tag_is_reserved(path))
+        rv = replica_map_time_get(&source->map, path, source->seq, &time);
+    if (time.order != 0)
+        entry->mtime_ns = time.mtime_ns;
+    return rv;
+}
+
 /* wanted is what the source shows, and present what the tip stores. */
 static int settle_path(struct tag_generation *generation, struct replica_path path,
                        const struct replica_version *wanted, const struct replica_entry *present)
@@ -238,6 +253,8 @@ static int settle_path(struct tag_generation *generation, struct replica_path pa
         rv = choose_link(generation, wanted, present, &entry);
     else if (entry.kind == REPLICA_KIND_DIRECTORY && replica_stamp_is_zero(&wanted->stamp))
         rv = enqueue_aliases(generation, &generation->source, path);
+    if (rv == 0 && entry.kind == REPLICA_KIND_DIRECTORY)
+        rv = show_mtime(&generation->source, path, &entry);
     if (rv != 0 || (entry.kind == present->kind && (entry.kind == 0 || replica_entry_equal(&entry, present))))
         return rv;
     rv = put_record(generation, path, false, entry.kind == 0 ? replica_tag_store_whiteout() : entry);
@@ -449,6 +466,8 @@ static int make_whole(struct tag_generation *generation)
     const struct replica_tag_path path = replica_tag_store_path_in(REPLICA_TAG_STORE_ROOTS, tree);
     struct replica_version root = {0};
     int rv = find_shown(&generation->source, (struct replica_path){"", 0}, &root);
+    if (rv == 0)
+        rv = show_mtime(&generation->source, (struct replica_path){"", 0}, &root.entry);
     if (rv == 0)
         rv = tag_state_put(generation->state, tag_path_name(replica_tag_path_of(&path)),
                            (struct replica_stamp){0}, &root.entry);

@@ -4,7 +4,9 @@
 
 #include "replica/error.h"
 #include "replica/identity.h"
+#include "replica/map_time.h"
 #include "replica/tag.h"
+#include "view/view_times.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -177,6 +179,27 @@ static int decode(struct match match, struct replica_version *ret_version)
     return replica_entry_read(&reader, &ret_version->entry) == 0 ? 0 : REPLICA_E_CORRUPT;
 }
 
+/* Directories are compared and copied with the mtimes that users see. */
+static int show_mtime(const struct tree_side *side, struct replica_path path, struct replica_version *version)
+{
+    const struct replica_map map = view_map(side->view);
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path full;
+    assert(version->entry.kind == REPLICA_KIND_DIRECTORY);
+
+    int rv = replica_path_join((struct replica_path){side->root, side->root_n}, path, text, &full);
+    if (rv != 0 || replica_tag_is_reserved(full))
+        return rv;
+
+    /* A side that stands in for an earlier state has no overlay, and must not find the notes of its view. */
+    if (view_has_overlay(side->view))
+        rv = view_times_show(side->view, full, version);
+    else
+        rv = replica_map_time_get(&map, full, side->view->info.options.snapshot, &version->time);
+    version->entry.mtime_ns = replica_version_mtime_ns(version);
+    return rv;
+}
+
 static int report(const struct replica_tree_compare *compare, const struct match matches[SIDES],
                   bool is_equal, struct visitor visitor)
 {
@@ -186,9 +209,19 @@ static int report(const struct replica_tree_compare *compare, const struct match
                                .is_before_derived = before != NULL && before->is_derived,
                                .is_before_alias = before != NULL && before->alias_n > 0};
     struct replica_version versions[SIDES];
-    for (size_t side = 0; side < SIDES; side++)
-        if (matches[side].item != NULL && decode(matches[side], &versions[side]) != 0)
-            return REPLICA_E_CORRUPT;
+
+    for (size_t side = 0; side < SIDES; side++) {
+        if (matches[side].item == NULL)
+            continue;
+        int rv = decode(matches[side], &versions[side]);
+        if (rv == 0 && versions[side].entry.kind == REPLICA_KIND_DIRECTORY)
+            rv = show_mtime(&compare->sides[side], visit.change.path, &versions[side]);
+        if (rv != 0)
+            return rv;
+    }
+
+    if (before != NULL && matches[AFTER].item != NULL && before->kind == REPLICA_KIND_DIRECTORY)
+        visit.is_equal = replica_entry_equal(&versions[BEFORE].entry, &versions[AFTER].entry);
     visit.change.before = before != NULL ? &versions[BEFORE] : NULL;
     visit.change.after = matches[AFTER].item != NULL ? &versions[AFTER] : NULL;
     visit.is_equal |= before != NULL && visit.change.after != NULL &&
@@ -204,7 +237,8 @@ static int compare_path(struct replica_tree_compare *compare, const struct match
                           memcmp(tree_item_entry(matches[BEFORE].page, before),
                                  tree_item_entry(matches[AFTER].page, after), before->entry_n) == 0;
     int rv = 0;
-    if (!is_equal || (compare->visits_derived && (before->is_derived || after->is_derived)))
+    if (!is_equal || before->kind == REPLICA_KIND_DIRECTORY ||
+        (compare->visits_derived && (before->is_derived || after->is_derived)))
         rv = report(compare, matches, is_equal, visitor);
     if (rv != 0)
         return rv == REPLICA_TREE_SKIP ? 0 : rv;

@@ -6,6 +6,7 @@
 #include "replica/identity.h"
 #include "replica/mutant.h"
 #include "replica/view_shared.h"
+#include "view/view_times.h"
 
 #define VERSIONS_MAX 1000   /* of a file since our truncation */
 #define OPS_MAX      200000 /* in their commits, which are read in one step */
@@ -28,7 +29,7 @@ void replica_view_writes_set_hook(struct replica_views *views, struct replica_vi
     views->writes_hook = hook;
 }
 
-void writes_view_pack_op(struct replica_view *view, struct replica_op op, struct replica_buffer *ops)
+int writes_view_pack_op(struct replica_view *view, struct replica_op op, struct replica_buffer *ops)
 {
     struct replica_view_writes_hook *hook = view->views->writes_hook;
     struct replica_buffer writes = {0};
@@ -39,9 +40,11 @@ void writes_view_pack_op(struct replica_view *view, struct replica_op op, struct
         hook->take(hook, view, &op, &writes);
     op.writes = writes.data;
     op.writes_size = writes.size;
+    const int rv = view_times_add_to_op(view, &op);
     replica_op_pack(ops, &op);
     ops->failed |= writes.failed;
     replica_buffer_close(&writes);
+    return rv;
 }
 
 /* The commit after an upload has the same version again, however many drafts have followed that one. */

@@ -306,8 +306,9 @@ static int add_file(void *context, struct replica_path name, const struct replic
     snprintf(file->path, sizeof file->path, "%s%s%.*s", listing->dir, listing->dir[0] != '\0' ? "/" : "",
              (int)name.size, name.text);
     snprintf(file->entry, sizeof file->entry, "%c %o %lld %.*s",
-             entry->kind == REPLICA_KIND_DIRECTORY ? 'd' : 'f', entry->mode, (long long)entry->mtime_ns,
-             (int)entry->blob.size, entry->blob.size > 0 ? (const char *)entry->blob.data : "");
+             entry->kind == REPLICA_KIND_DIRECTORY ? 'd' : 'f', entry->mode,
+             (long long)replica_version_mtime_ns(version), (int)entry->blob.size,
+             entry->blob.size > 0 ? (const char *)entry->blob.data : "");
     file->object = version->object;
     return 0;
 }

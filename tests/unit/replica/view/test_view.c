@@ -157,7 +157,7 @@ static void a_view_of_a_sub_path(void **state)
     assert_string_equal(list(sub, ""), "");
     assert_int_equal(replica_view_lookup_sub(sub), REPLICA_E_NOTFOUND);
     assert_int_equal(replica_view_lookup_sub(whole), 0);
-    replica_view_table_set_time(fixture->views, 1234 /* ms */);
+    replica_view_table_set_time(fixture->views, 1234 /* ms */, 0 /* ns */);
     assert_int_equal(mkdir_at(fixture, sub, "d"), 0);
     replica_version_init(&version);
     assert_int_equal(replica_view_lookup(sub, support_path(""), &version), 0);

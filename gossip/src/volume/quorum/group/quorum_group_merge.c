@@ -264,6 +264,8 @@ static int merge_target(const struct gossip_quorum *quorum, struct group_merge *
             op.base = other->op.base;
         if (other->op.supply > op.supply)
             op.supply = other->op.supply;
+        op.times.parent = replica_op_later_time(op.times.parent, other->op.times.parent);
+        op.times.own = replica_op_later_time(op.times.own, other->op.times.own);
         rv = push(merge, other);
     }
     replica_op_pack(&merge->ops, &op);

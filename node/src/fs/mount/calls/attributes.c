@@ -188,7 +188,7 @@ void mount_attributes_of_version(struct node_mount *mount, struct replica_path p
         .links = version->links > 0 ? version->links : 1,
         .major = entry.major,
         .minor = entry.minor,
-        .mtime_ns = entry.mtime_ns,
+        .mtime_ns = replica_version_mtime_ns(version),
         .size = entry.kind == REPLICA_KIND_SYMLINK ? entry.target_size : entry.size,
         .data_bytes = entry.kind == REPLICA_KIND_FILE
                           ? node_files_entry_data_bytes(node_get_files(mount->node), &entry)

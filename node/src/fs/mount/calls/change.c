@@ -30,8 +30,9 @@ static int put_back(struct mount_edit *edit, struct replica_view *view, struct r
 {
     if (edit->sets_mtime && entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_DRAFT)
         return NEEDS_DRAFT;
-    return entry->kind == REPLICA_KIND_DIRECTORY ? replica_view_put(view, path, entry, log)
-                                                 : replica_view_write(view, path, entry, log);
+    if (edit->sets_mtime && entry->kind == REPLICA_KIND_DIRECTORY)
+        return replica_view_put(view, path, entry, log);
+    return replica_view_write(view, path, entry, log);
 }
 
 int mount_change_entry(struct mount_edit *edit, struct replica_view *view, struct replica_kv_batch *log,
@@ -124,7 +125,7 @@ void mount_change_remember(struct node_mount *mount, struct mount_inode *inode, 
     if (what & FUSE_SET_ATTR_ATIME)
         inode->atime_ns = new_time(what, FUSE_SET_ATTR_ATIME_NOW, &status->st_atim);
     if (what & FUSE_SET_ATTR_MTIME)
-        inode->changed_ns = inode->reloaded_ns = 0;
+        inode->reloaded_ns = 0;
     if (is_unlinked && what & FUSE_SET_ATTR_MTIME)
         inode->found.mtime_ns = new_time(what, FUSE_SET_ATTR_MTIME_NOW, &status->st_mtim);
     if (is_unlinked && what & FUSE_SET_ATTR_MODE)

@@ -20,7 +20,7 @@ static int add_path(void *context, struct replica_path path)
 {
     struct edited *edited = context;
     edited->has_path = true;
-    mount_inodes_names_reloaded(&edited->mount->inodes, &path, mount_inodes_now_ns());
+    mount_inodes_names_reloaded(&edited->mount->inodes, &path, false);
     mount_inodes_cached_path(&edited->mount->inodes, path, &edited->numbers);
     return 0;
 }

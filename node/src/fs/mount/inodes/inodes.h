@@ -166,11 +166,8 @@ struct mount_inode {
     uint64_t bytes_before;    /* found.bytes before a commit gave them another name */
     int64_t atime_ns;         /* 0: as mtime */
     _Atomic int64_t ctime_ns; /* inodes_ctime.c */
-    /* Of a directory: when a name in it last came or went through the mount, and the first picture that shows it */
-    int64_t changed_ns;
-    uint64_t changed;
-    /* … and when one last came or went by a reload, and the time that the directory's own entry had then. Once that has
-     * another time, it says itself how new the directory is */
+    uint64_t changed; /* of a directory: the first picture that shows the mount's last change of its names */
+    /* Not 0: a reload has changed its names. It shows this mtime for as long as the view shows reloaded_from_ns. */
     int64_t reloaded_ns, reloaded_from_ns;
     uint64_t mtime_move; /* mount_inodes.move when found.mtime_ns last changed */
     uint64_t lock_key;   /* Locks with the same key conflict (inodes_lineage.c). */
@@ -283,11 +280,10 @@ int mount_inodes_bind(struct mount_inodes *inodes, struct mount_inode *parent, c
  * file), AGAIN (more is known already: look it up again). */
 int mount_inodes_bind_anew(struct mount_inodes *inodes, struct mount_inode *inode,
                            const struct mount_found *found);
-/* Others changed path at changed_ns (0: unknown), as a reload reports. Its directory gets that mtime, or at least a later one
- * than it had, unless the directory's own entry has a new mtime. path NULL: any directory may have changed. */
+/* Others have changed path (NULL: any path). needs_new_mtime: its directory has to show another mtime, even if the view does not. */
 void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path,
-                                 int64_t changed_ns);
-/* The inode's mtime, including the changes of names in a directory. The caller holds the lock. */
+                                 bool needs_new_mtime);
+/* The mtime that the inode shows. The caller holds the lock. */
 int64_t mount_inodes_names_mtime(const struct mount_inode *inode);
 /* Brackets a reload, from before its view moves until its paths have been reported with the function above. A directory whose
  * mtime the reload itself has set keeps that time, even if a thread finds it before the report. */

@@ -165,6 +165,7 @@ static struct mount_inode *make(struct mount_inodes *inodes, const struct mount_
                                   .saved_parity = inodes->saved_parity,
                                   .lock_key = ++inodes->lock_keys,
                                   .is_mtime_moving = found->draft,
+                                  .mtime_move = found->seen > inodes->move ? inodes->move : 0,
                                   .ctime_ns = inodes_ctime_first(inodes, found)};
     inodes_tables_place(inodes, inode);
     inodes_tables_add_draft(inodes, inode);

@@ -207,42 +207,43 @@ void mount_inodes_names_reloading(struct mount_inodes *inodes, bool is_moving)
 
 int64_t mount_inodes_names_mtime(const struct mount_inode *inode)
 {
-    int64_t mtime_ns = inode->found.mtime_ns;
-    if (inode->changed_ns != 0 && inode->changed_ns > mtime_ns)
-        mtime_ns = inode->changed_ns;
-    if (inode->found.kind == REPLICA_KIND_DIRECTORY && inode->found.mtime_ns == inode->reloaded_from_ns &&
-        inode->reloaded_ns != 0 && inode->reloaded_ns > mtime_ns)
-        mtime_ns = inode->reloaded_ns;
-    return mtime_ns;
+    if (inode->reloaded_ns != 0 && inode->found.mtime_ns == inode->reloaded_from_ns)
+        return inode->reloaded_ns;
+    return inode->found.mtime_ns;
 }
 
-/* The mtime must rise, because programs cache listings by it. It must not become the time of the reload, because trainers
- * find their oldest checkpoint by it. */
-static void reload(struct mount_inodes *inodes, struct mount_inode *directory, int64_t changed_ns,
+/* A name can arrive without changing the view's mtime: it was made before the directory's latest change and committed after it, or
+ * its writer has restored the mtime. Programs such as Python cache listings by the mtime, so it then advances by a step. */
+static void advance_mtime(const struct mount_inodes *inodes, struct mount_inode *directory)
+{
+    const int64_t shown_ns = mount_inodes_names_mtime(directory);
+
+    directory->reloaded_from_ns = directory->found.mtime_ns;
+    if (inodes->move != 0 && directory->mtime_move == inodes->move)
+        directory->reloaded_ns = 0; /* A thread has already found the mtime that this reload has brought. */
+    else if (shown_ns < INT64_MAX - MTIME_STEP_NS)
+        directory->reloaded_ns = shown_ns + MTIME_STEP_NS;
+}
+
+static void reload(struct mount_inodes *inodes, struct mount_inode *directory, bool needs_new_mtime,
                    int64_t now_ns)
 {
     if (directory->found.kind != REPLICA_KIND_DIRECTORY)
         return;
-    const int64_t shown_ns = mount_inodes_names_mtime(directory);
-    const int64_t least_ns = shown_ns < INT64_MAX - MTIME_STEP_NS ? shown_ns + MTIME_STEP_NS : shown_ns;
+
     mount_inodes_cached_suspend(directory);
     directory->ctime_ns = now_ns;
-    directory->reloaded_from_ns = directory->found.mtime_ns;
-    if (inodes->move != 0 && directory->mtime_move == inodes->move)
-        directory->reloaded_ns = 0;
-    else
-        directory->reloaded_ns = changed_ns > least_ns ? changed_ns : least_ns;
+    if (needs_new_mtime)
+        advance_mtime(inodes, directory);
     mount_inodes_saved_update(inodes, directory);
 }
 
 void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct replica_path *path,
-                                 int64_t changed_ns)
+                                 bool needs_new_mtime)
 {
     const int64_t now_ns = mount_inodes_now_ns();
     struct mount_inode *directory = &inodes->root;
     struct replica_path parent, name;
-    if (changed_ns > now_ns) /* The writer's clock may be ahead. */
-        changed_ns = now_ns;
     pthread_mutex_lock(&inodes->lock);
     if (path != NULL) {
         replica_path_split(*path, &parent, &name);
@@ -250,9 +251,9 @@ void mount_inodes_names_reloaded(struct mount_inodes *inodes, const struct repli
     }
     for (size_t i = 0; path == NULL && i < inodes->buckets; i++)
         for (struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)
-            reload(inodes, inode, changed_ns, now_ns);
+            reload(inodes, inode, needs_new_mtime, now_ns);
     if (directory != NULL) {
-        reload(inodes, directory, changed_ns, now_ns);
+        reload(inodes, directory, needs_new_mtime, now_ns);
         mount_inodes_ctime_retain(inodes, directory);
     }
     pthread_mutex_unlock(&inodes->lock);

@@ -26,7 +26,6 @@
     X(lock_key, inode->lock_key)                                                                             \
     X(bytes_before, inode->bytes_before)                                                                     \
     X(atime_ns, inode->atime_ns)                                                                             \
-    X(changed_ns, inode->changed_ns)                                                                         \
     X(reloaded_ns, inode->reloaded_ns)                                                                       \
     X(reloaded_from_ns, inode->reloaded_from_ns)
 

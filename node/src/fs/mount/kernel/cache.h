@@ -58,8 +58,7 @@ void mount_reload_advance(struct node_mount *mount, struct replica_view_picture 
 struct mount_reload_visitor {
     int (*visit)(void *context, const struct replica_op *op);
     void *context;
-    uint64_t visited;   /* Commits up to this apply_seq are skipped. */
-    uint64_t commit_ms; /* during `visit`: the time of the op's commit */
+    uint64_t visited; /* Commits up to this apply_seq are skipped. */
 };
 bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,
                           struct mount_reload_visitor *visitor);

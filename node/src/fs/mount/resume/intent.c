@@ -48,13 +48,11 @@ int mount_intent_read_ticket(struct replica_kv *log, uint64_t *ret_ticket)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-/* The kernel assumes that a directory's time changes with its names. The volume does not store that time. */
+/* A directory's ctime changes with its names. The view keeps its mtime. */
 static void touch_directory(struct mount_inodes *inodes, struct mount_inode *directory)
 {
     pthread_mutex_lock(&inodes->lock);
-    directory->changed_ns = mount_inodes_now_ns();
     mount_inodes_ctime_touch(inodes, directory);
-    mount_inodes_ctime_retain(inodes, directory);
     mount_inodes_saved_update(inodes, directory);
     pthread_mutex_unlock(&inodes->lock);
 }

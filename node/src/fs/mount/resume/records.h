@@ -85,7 +85,7 @@ struct record_inode {
     uint64_t mode, size, bytes, lock_key;
     int64_t mtime_ns, ctime_ns;
     uint64_t bytes_before;
-    int64_t atime_ns, changed_ns, reloaded_ns, reloaded_from_ns;
+    int64_t atime_ns, unused, reloaded_ns, reloaded_from_ns;
     uint64_t xattrs, object;
     struct replica_id object_id;
     uint32_t major, minor;

@@ -122,20 +122,24 @@ struct news {
     struct node_mount *mount;
 };
 
-/* The volume does not store when the names in a directory last changed, and programs cache listings by that time. */
+/* Reports the names that have come or gone. */
 static int read_op(void *context, const struct replica_op *op)
 {
     struct news *news = context;
     const struct replica_path sub = news->mount->options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
-    const uint64_t commit_ms = news->visitor.commit_ms;
     if (op->target != REPLICA_TARGET_PATH || !replica_path_is_below(op->path, sub) ||
         replica_tag_is_reserved(op->path))
         return 0;
     const struct replica_path path = {op->path.text + skipped, op->path.size - skipped};
-    if (op->tombstone || replica_stamp_is_zero(&op->base))
-        mount_inodes_names_reloaded(&news->mount->inodes, &path,
-                                    commit_ms < INT64_MAX / 1000000 ? (int64_t)commit_ms * 1000000 : 0);
+    if (!op->tombstone && !replica_stamp_is_zero(&op->base))
+        return 0;
+
+    /* This mount has shown a file of its own since the creation, before the commit. */
+    struct mount_inode *known = op->tombstone ? NULL : mount_inodes_find(&news->mount->inodes, path);
+    mount_inodes_names_reloaded(&news->mount->inodes, &path, known == NULL);
+    if (known != NULL)
+        mount_inodes_leave(&news->mount->inodes, known);
     return 0;
 }
 
@@ -150,6 +154,6 @@ void mount_shared_stepped(struct node_mount *mount)
     if (replica_view_shared_is_tentative(view))
         return;
     if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &news.visitor))
-        mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
+        mount_inodes_names_reloaded(&mount->inodes, NULL, true);
     (void)mount_picture_publish(mount);
 }

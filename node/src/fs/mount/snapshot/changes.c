@@ -270,11 +270,11 @@ static void show_move(struct node_mount *mount, const struct replica_id *tree, i
     pthread_mutex_unlock(&mount->inodes.lock);
 
     if (!is_known)
-        mount_inodes_names_reloaded(&mount->inodes, NULL, 0);
+        mount_inodes_names_reloaded(&mount->inodes, NULL, true);
     for (size_t at = 0; is_known && at < comparison->names.size;) {
         const char *text = (const char *)comparison->names.data + at;
         const struct replica_path path = {text, strlen(text)};
-        mount_inodes_names_reloaded(&mount->inodes, &path, 0);
+        mount_inodes_names_reloaded(&mount->inodes, &path, true);
         at += path.size + 1;
     }
     forget_comparison(mount);

@@ -119,6 +119,25 @@ static int put_links(struct put *put, struct cli_batch *batch)
     return code == 0 ? cli_put_batch_send(batch) : code;
 }
 
+/* Each new name has changed its directory's mtime, so the directories are put once more, as tar does. */
+static int restore_mtimes(struct put *put, struct cli_batch *batch)
+{
+    const size_t first = put->target[0] == '\0' ? 1 : 0; /* The volume's root keeps its attributes. */
+
+    for (size_t i = first; i < put->source.n; i++) {
+        const struct cli_source_item *item = &put->source.items[i];
+        if (!S_ISDIR(item->mode) || item->children_n == 0)
+            continue;
+
+        int code = make_room(put, batch);
+        if (code == 0)
+            code = cli_put_batch_add(batch, item);
+        if (code != 0)
+            return code;
+    }
+    return cli_put_batch_send(batch);
+}
+
 static int put_entries(struct put *put)
 {
     struct cli_batch *batch = malloc(sizeof *batch);
@@ -138,6 +157,8 @@ static int put_entries(struct put *put)
         code = cli_put_batch_send(batch);
     if (code == 0)
         code = put_links(put, batch);
+    if (code == 0)
+        code = restore_mtimes(put, batch);
     cli_put_batch_close(batch);
     free(batch);
     return code;

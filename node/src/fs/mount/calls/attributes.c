@@ -178,6 +178,7 @@ void mount_attributes_of_version(struct node_mount *mount, struct replica_path p
     uint64_t bytes = hash_bytes(&mount->origin.volume, &entry);
     bool is_draft = entry.kind == REPLICA_KIND_FILE && entry.blob.kind == REPLICA_BLOB_DRAFT;
     const uint64_t identity = mount->options.shared ? mount_xattr_identity(&entry) : 0;
+    entry.mtime_ns = replica_version_mtime_ns(version);
     if (is_draft)
         node_files_refresh(node_get_files(mount->node), &entry);
     *ret_found = (struct mount_found){
@@ -188,7 +189,7 @@ void mount_attributes_of_version(struct node_mount *mount, struct replica_path p
         .links = version->links > 0 ? version->links : 1,
         .major = entry.major,
         .minor = entry.minor,
-        .mtime_ns = replica_version_mtime_ns(version),
+        .mtime_ns = entry.mtime_ns,
         .size = entry.kind == REPLICA_KIND_SYMLINK ? entry.target_size : entry.size,
         .data_bytes = entry.kind == REPLICA_KIND_FILE
                           ? node_files_entry_data_bytes(node_get_files(mount->node), &entry)

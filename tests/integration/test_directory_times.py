@@ -185,13 +185,16 @@ class DirectoryTimes(unittest.TestCase):
         self.assertEqual((late / "d").stat().st_mode & 0o777, 0o700)
         self.assertGreater(mtimes(late)["d"], latest_ns)
 
-    def test_a_new_cache_gets_the_times_with_the_metadata(self) -> None:
-        """The volume is large enough for slices, and has enough commits for an image."""
-        with self.voter.api() as api:
+    def fill(self, node: Node) -> None:
+        """Makes the volume large enough for slices, with enough commits for an image."""
+        with node.api() as api:
             view = api.view(self.volume)
             for number in range(300):
                 api.call("fs.put", view=view, parents=True, entries=[{"path": f"d{number % 3}/{number}-{i}", "kind": "file", "data": b""} for i in range(8)])
                 api.commit(view)
+
+    def test_a_new_cache_gets_the_times_with_the_metadata(self) -> None:
+        self.fill(self.voter)
         expected = mtimes(self.mount(self.voter))
 
         cache = self.add_cache()
@@ -223,13 +226,30 @@ class DirectoryTimes(unittest.TestCase):
 
     @needs_previous
     def test_a_node_of_the_previous_release_writes_and_reads(self) -> None:
-        old = self.add_cache(PREVIOUS)
+        self.fill(self.voter)
         self.voter.cli("put", self.volume, "-", "/d/new", input=b"new")
+        old = self.add_cache(PREVIOUS)
         self.assertEqual(old.cli("cat", self.volume, "/d/new").stdout, b"new")
 
         before_ns = self.stat_ns(self.voter, "d")
         old.cli("put", self.volume, "-", "/d/old", input=b"old")
         self.assertGreater(self.stat_ns(self.cache, "d"), before_ns)
+
+    @needs_previous
+    def test_a_new_cache_estimates_the_times_in_an_image_of_the_previous_release(self) -> None:
+        cluster = Cluster(1)
+        cluster[1].program = PREVIOUS
+        with cluster:
+            cluster[1].cli("volume", "create", self.volume)
+            self.fill(cluster[1])
+            before_ns = time.time_ns() - 10**6  # A commit's time has milliseconds.
+            cluster[1].cli("put", self.volume, "-", "/d0/last", input=b"")
+
+            cache = cluster.add("cache").start()
+            cache.wait_cluster()
+            with mounted(cache, self.volume, "--shared") as top:
+                shown = mtimes(Path(top))
+        self.assertTrue(shown["d1"] < shown["d0"] and before_ns < shown["d0"], shown)
 
 
 if __name__ == "__main__":

@@ -5,6 +5,7 @@
 #include "replica/contents_draft.h"
 #include "replica/merkle.h"
 #include "replica/view_group.h"
+#include "replica/view_intent.h"
 #include "replica/view_leftover.h"
 #include "sim/shared.h"
 
@@ -344,7 +345,7 @@ static void a_log_does_not_hide_another_conflict(void **state)
 static int note_append(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     (void)context;
-    return replica_view_leftover_note_append(view, PATH("run/log"), log);
+    return replica_view_intent_note_append(view, PATH("run/log"), true /* is_created */, log);
 }
 
 static void a_new_file_is_a_log_only_if_it_was_created_for_appending(void **state)
@@ -361,7 +362,10 @@ static void a_new_file_is_a_log_only_if_it_was_created_for_appending(void **stat
 
         assert_int_equal(commit_automatically(), 0);
         test_see(&three, NEXT, "run/model", appends ? "last" : "first");
-        see_aside("run/log", "ours\n");
+        if (appends)
+            test_see(&three, NEXT, "run/log", "theirs\nours\n");
+        else
+            see_aside("run/log", "ours\n");
         end();
     }
 }

@@ -93,6 +93,7 @@ struct gossip_peer_event {
     struct replica_blob blob;
     uint64_t size;
     const int64_t *mtime_ns; /* of the draft; NULL: not known */
+    uint64_t written_ms;     /* the wall clock at the draft's last write; 0: not known */
     struct replica_id source;
     struct replica_content_id content;
     struct replica_piece piece;

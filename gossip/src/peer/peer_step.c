@@ -98,6 +98,7 @@ static int to_quorum(struct gossip_peer *peer, enum gossip_quorum_event_kind kin
                                     .content = event->content,
                                     .size = event->size,
                                     .mtime_ns = event->mtime_ns,
+                                    .written_ms = event->written_ms,
                                     .code = event->code};
     if (note != NULL) {
         e.volume = note->volume;

@@ -106,6 +106,7 @@ struct replica_op {
     const uint8_t *writes; /* borrowed: how a shared mount has changed the base; not checked here */
     size_t writes_size;    /* 0: that is unknown. */
     struct replica_op_times times;
+    uint64_t age_ms; /* how long before the commit's time_ms its data was written, or its target removed */
     /* Pointers borrowed; of a tombstone: the last entry if it was a directory, else kind 0 */
     struct replica_entry entry;
 };
@@ -170,6 +171,10 @@ void replica_delta_merge_message(struct replica_message *message, const struct r
  * and is returned. Errors: MALFORMED. */
 int replica_ops_each(const uint8_t *ops, size_t n, int (*visit)(void *context, const struct replica_op *op),
                      void *context);
+
+/* Inserts packed ops, in any order, into an op list. Of several for one target, that of the list or any one of the others counts.
+ * *op_count is set if any are given. Errors: CORRUPT, MALFORMED, NOMEM. */
+int replica_ops_insert(const struct replica_buffer *added, struct replica_buffer *ops, uint64_t *op_count);
 
 /* Whether two op lists have a target in common. */
 bool replica_ops_meet(const uint8_t *a, size_t a_n, const uint8_t *b, size_t b_n);

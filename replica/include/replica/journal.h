@@ -8,4 +8,13 @@
 /* Returns the length of the database's path, with which `path` begins, or 0 if `path` is no journal. */
 size_t replica_journal_database_size(struct replica_path path);
 
+/* The journals that have data of their database, including that of DuckDB. */
+#define REPLICA_JOURNAL_KINDS      3
+#define REPLICA_JOURNAL_SUFFIX_MAX 8
+const char *replica_journal_suffix(size_t kind);
+/* Whether the path is that of SQLite's index of its write-ahead log, which SQLite rebuilds when it opens a database. */
+bool replica_journal_is_index(struct replica_path path);
+/* As replica_journal_database_size, for all these files. */
+size_t replica_journal_owner_size(struct replica_path path);
+
 #endif

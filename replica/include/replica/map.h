@@ -43,6 +43,7 @@ struct replica_version {
     uint64_t replaced_hlc;      /* likewise: of the version with the next higher stamp; 0: there is none */
     struct replica_id node;     /* the writer's store */
     uint64_t time_ms;           /* the writer's clock */
+    uint64_t written_ms;        /* the same at the last write of the data, or at the removal */
     struct replica_entry entry; /* points into bytes; of a LINK in a shown read: the object's entry */
     struct replica_id object;   /* of a shown LINK: its object, else zero */
     uint32_t links;             /* of a shown file: how many live names its object has; 1 without an object */

@@ -54,6 +54,15 @@
     X(RELOAD_WITHOUT_DRIVING, "what a reload shows is held by a majority first")                             \
     X(RELOAD_BEFORE_APPLIED, "a reload waits until what it must show is applied")                            \
     X(MINT_ANY_STAMP, "one wrong clock cannot use up all stamps")
+#define REPLICA_MUTANT_TABLE_CONFLICT(X)                                                                     \
+    X(CONFLICT_LAST_COMMIT_WINS, "an earlier save does not replace a later one")                             \
+    X(CONFLICT_BY_TIME_OF_COMMIT, "a version has the time of its write")                                     \
+    X(CONFLICT_NEVER_LATE, "a late commit of saves is repeated with conditions")                             \
+    X(CONFLICT_ALL_ARE_SAVES, "attributes, renames and appends revert no data")                              \
+    X(CONFLICT_WITHOUT_CONDITIONS, "a commit that depends on the volume's data is conditional")              \
+    X(CONFLICT_FORGET_DIVERGENCE, "a view remembers where its commit differs from what it shows")            \
+    X(CONFLICT_WITHOUT_COPY, "a file that conflicts is committed to lost+found")                             \
+    X(CONFLICT_JOURNALS_APART, "a database and its journals conflict as one")
 #define REPLICA_MUTANT_TABLE_GROUP(X)                                                                        \
     X(GROUP_READY_BEFORE_SYNC, "a member says READY only after its journal is synced")                       \
     X(GROUP_THAW_ON_SILENCE, "a READY member thaws only when a voter tells it to")                           \
@@ -597,6 +606,7 @@
 #define REPLICA_MUTANT_TABLE(X)                                                                              \
     REPLICA_MUTANT_TABLE_DURABLE(X)                                                                          \
     REPLICA_MUTANT_TABLE_QUORUM(X)                                                                           \
+    REPLICA_MUTANT_TABLE_CONFLICT(X)                                                                         \
     REPLICA_MUTANT_TABLE_GROUP(X)                                                                            \
     REPLICA_MUTANT_TABLE_SHARED(X)                                                                           \
     REPLICA_MUTANT_TABLE_CHANGE(X)                                                                           \

@@ -327,10 +327,11 @@ int replica_view_part(struct replica_view *view, struct replica_kv_batch *log);
 /* The next draft that the commit needs and that is not a content yet, after `after` (0: first). Errors:
  * NOTFOUND: all are. */
 int replica_view_settle_next(struct replica_view *view, uint64_t after, uint64_t *ret_draft);
-/* Replaces draft by the blob it became (INLINE or CONTENT), wherever the overlay names it. mtime_ns: when it
- * was last written; NULL: as its entries say. */
+/* Replaces draft by the blob it became (INLINE or CONTENT), wherever the overlay names it. mtime_ns: the draft's
+ * mtime; NULL: as its entries say. written_ms: the wall clock at its last write; 0: unknown. */
 int replica_view_settle(struct replica_view *view, uint64_t draft, const struct replica_blob *blob,
-                        uint64_t size, const int64_t *mtime_ns, struct replica_kv_batch *log);
+                        uint64_t size, const int64_t *mtime_ns, uint64_t written_ms,
+                        struct replica_kv_batch *log);
 /* Appends the frozen op list to ops in order, about max records per call; AGAIN until 0. position: opaque,
  * empty at first. Counts are added to. Ops that change nothing against their base are kept: an op is always
  * recorded; but not the removal of what only this view has seen. */

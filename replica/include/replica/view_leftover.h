@@ -74,10 +74,6 @@ int replica_view_leftover_set_aside(struct replica_view *view, uint64_t high, ui
  * root. The log kv must show the pending batch. Errors: NOTFOUND (there may be other conflicts), CORRUPT, IO, NOMEM. */
 int replica_view_leftover_set_logs_aside(struct replica_view *view, struct replica_contents *contents,
                                          uint64_t high, uint64_t wall_ms, struct replica_kv_batch *log);
-/* The file has just been created with O_APPEND, so it counts as appended to. The log kv must show the pending batch.
- * Errors: CORRUPT, IO, NOMEM. */
-int replica_view_leftover_note_append(struct replica_view *view, struct replica_path path,
-                                      struct replica_kv_batch *log);
 /* Borrowed. */
 const struct replica_view_leftover *replica_view_leftover_state(const struct replica_view *view);
 /* Returns each view once whose leftovers were set aside, and then NULL. */

@@ -58,6 +58,17 @@ static void code_mark(struct replica_codec *c, const struct replica_entry *entry
         replica_codec_bool(c, &mark->is_torn);
 }
 
+static void code_intent(struct replica_codec *c, struct entry_intent *intent)
+{
+    if (!replica_codec_has_more(c, entry_intent_is_set(intent)))
+        return;
+
+    replica_codec_uint(c, &intent->kind, ENTRY_APPEND);
+    replica_codec_uint(c, &intent->written_ms, UINT64_MAX);
+    replica_codec_bool(c, &intent->is_own);
+    replica_codec_bool(c, &intent->follows_commit);
+}
+
 static void code_trace(struct replica_codec *c, struct entry_trace *trace)
 {
     if (!replica_codec_has_more(c, entry_trace_is_set(trace)))
@@ -66,7 +77,7 @@ static void code_trace(struct replica_codec *c, struct entry_trace *trace)
     replica_codec_bool(c, &trace->is_appended);
     replica_codec_uint(c, &trace->since, UINT64_MAX);
     replica_codec_uint(c, &trace->order, UINT64_MAX);
-    if (!replica_codec_has_more(c, trace->from.size > 0))
+    if (!replica_codec_has_more(c, trace->from.size > 0 || entry_intent_is_set(&trace->intent)))
         return;
 
     replica_codec_str(c, &trace->from.text, &trace->from.size, REPLICA_PATH_MAX);
@@ -74,6 +85,7 @@ static void code_trace(struct replica_codec *c, struct entry_trace *trace)
     replica_codec_bool(c, &trace->is_copy);
     if (replica_codec_is_decoding(c))
         replica_codec_require(c, replica_path_is_canonical(trace->from.text, trace->from.size));
+    code_intent(c, &trace->intent);
 }
 
 /* mark: NULL outside of a view. */

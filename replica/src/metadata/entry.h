@@ -5,6 +5,23 @@
 #include "replica/entry.h"
 #include "replica/path.h"
 
+/* replica/view_intent.h. A record of an earlier release counts as a save. */
+struct entry_intent {
+    enum entry_intent_kind {
+        ENTRY_SAVE,   /* The entry, or the removal, replaces whatever was there. */
+        ENTRY_EDIT,   /* It changes what was there. A tombstone stands for a rename. */
+        ENTRY_APPEND, /* The same through a descriptor with O_APPEND */
+    } kind;
+    uint64_t written_ms; /* the wall clock at the last write; 0: unknown */
+    bool is_own;         /* This view has saved the file, perhaps in an earlier commit. */
+    bool follows_commit; /* The change was made to a commit of this view, and not to the snapshot. */
+};
+
+static inline bool entry_intent_is_set(const struct entry_intent *intent)
+{
+    return intent->kind != ENTRY_SAVE || intent->written_ms != 0 || intent->follows_commit;
+}
+
 /* How an uncommitted entry came about. The numbers are positions (view/view_trace.h), or 0. */
 struct entry_trace {
     uint64_t since;           /* of the oldest change that this record has absorbed or discarded */
@@ -13,11 +30,13 @@ struct entry_trace {
     bool is_carried;          /* That rename has moved a directory above the entry, or has made a graft. */
     bool is_copy;             /* It has moved a committed entry, which has not been changed since. */
     bool is_appended;         /* The file was created with O_APPEND. */
+    struct entry_intent intent;
 };
 
 static inline bool entry_trace_is_set(const struct entry_trace *trace)
 {
-    return trace->since != 0 || trace->order != 0 || trace->is_appended;
+    return trace->since != 0 || trace->order != 0 || trace->is_appended ||
+           entry_intent_is_set(&trace->intent);
 }
 
 /* replica/view_unfinished.h */

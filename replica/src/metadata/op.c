@@ -1,11 +1,13 @@
 /* One change of a commit, and lists of them.
  *
  * Op: array [target, path or object, base, entry or nil, last directory entry or nil, extends?, writes?,
- * brings data?, has uploaded it?, times?]. */
+ * brings data?, has uploaded it?, times?, age?]. */
 #include "replica/delta.h"
 
+#include "replica/array.h"
 #include "replica/error.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #define OP_FIELDS_MAX 32 /* All releases must refuse the same ops. */
@@ -37,6 +39,21 @@ static void code_supply(struct replica_codec *c, enum replica_supply *supply)
         *supply = REPLICA_SUPPLY_UPLOADED;
     else
         *supply = REPLICA_SUPPLY_SENT;
+}
+
+/* A negative age counts as none, because an older release accepts any item here. */
+static void code_age(struct replica_codec *c, uint64_t *age_ms)
+{
+    if (!has_item(c, *age_ms > 0, REPLICA_PACK_INT))
+        return;
+
+    if (replica_codec_count(c, 1)) {
+        struct replica_pack_reader item = *c->reader;
+        replica_pack_skip(c->reader);
+        (void)replica_pack_read_uint(&item, UINT64_MAX, age_ms);
+    } else {
+        replica_pack_uint(c->out, *age_ms);
+    }
 }
 
 static void code_optional_items(struct replica_codec *c, struct replica_op *op)
@@ -126,6 +143,7 @@ void replica_op_code(struct replica_codec *c, struct replica_op *op)
         replica_entry_code(c, &op->entry);
     code_optional_items(c, op);
     code_optional_times(c, &op->times);
+    code_age(c, &op->age_ms);
     replica_codec_end(c);
     if (replica_codec_is_decoding(c))
         replica_codec_require(c, replica_op_is_sound(op));
@@ -205,4 +223,71 @@ bool replica_ops_meet(const uint8_t *a, size_t a_n, const uint8_t *b, size_t b_n
         if (order < 0 ? replica_op_read(&one, &op) != 0 : replica_op_read(&other, &other_op) != 0)
             return false; /* the list ends */
     return true;
+}
+
+/* Insertion */
+
+struct merging {
+    struct replica_op *added; /* sorted */
+    size_t added_n, at;
+    struct replica_buffer out;
+    uint64_t out_n;
+};
+
+static int compare_ops(const void *a, const void *b)
+{
+    return replica_op_compare(a, b);
+}
+
+/* Writes the added ops that sort before op, then op, which overrides an added op of its target. NULL: the
+ * rest. */
+static int merge_op(void *context, const struct replica_op *op)
+{
+    struct merging *merging = context;
+    for (; merging->at < merging->added_n; merging->at++) {
+        const struct replica_op *added = &merging->added[merging->at];
+        const int order = op == NULL ? -1 : replica_op_compare(added, op);
+        if (order > 0)
+            break;
+        if (order < 0 && (merging->at == 0 || replica_op_compare(added - 1, added) != 0)) {
+            replica_op_pack(&merging->out, added);
+            merging->out_n++;
+        }
+    }
+    if (op != NULL) {
+        replica_op_pack(&merging->out, op);
+        merging->out_n++;
+    }
+    return merging->out.failed ? REPLICA_E_NOMEM : 0;
+}
+
+int replica_ops_insert(const struct replica_buffer *added, struct replica_buffer *ops, uint64_t *op_count)
+{
+    struct merging merging = {.added = NULL};
+    struct replica_pack_reader reader;
+    size_t capacity = 0;
+    int rv = 0;
+    if (added->size == 0)
+        return 0;
+    replica_buffer_init(&merging.out);
+    replica_pack_reader_init(&reader, added->data, added->size);
+    do {
+        if (replica_grow(&merging.added, merging.added_n, &capacity, sizeof *merging.added) != 0)
+            rv = REPLICA_E_NOMEM;
+        else if (replica_op_read(&reader, &merging.added[merging.added_n++]) != 0)
+            rv = REPLICA_E_CORRUPT;
+    } while (rv == 0 && reader.offset < reader.size);
+    if (rv == 0) {
+        qsort(merging.added, merging.added_n, sizeof *merging.added, compare_ops);
+        rv = replica_ops_each(ops->data, ops->size, merge_op, &merging);
+    }
+    if (rv == 0)
+        rv = merge_op(&merging, NULL);
+    free(merging.added);
+    replica_buffer_close(rv == 0 ? ops : &merging.out);
+    if (rv == 0) {
+        *ops = merging.out;
+        *op_count = merging.out_n;
+    }
+    return rv;
 }

@@ -205,6 +205,10 @@ static int load(struct replica_views *views)
             rv = view_removals_load(views->items[i]);
         if (rv == 0)
             rv = view_forgotten_load(views->items[i]);
+        if (rv == 0)
+            rv = view_diverged_load(views->items[i]);
+        if (rv == 0)
+            rv = view_copies_load(views->items[i]);
         if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE)
             view_generation_set_last(views->items[i], VIEW_UNKNOWN_BASIS,
                                      views->items[i]->generations.newest);
@@ -345,6 +349,11 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     rv = sweep(view, UINT64_MAX, max, log, &left);
     if (rv != 0 || left)
         return rv != 0 ? rv : REPLICA_E_AGAIN;
+    rv = view_diverged_forget(view, max, log);
+    if (rv == 0)
+        rv = view_copies_forget(view, max, log);
+    if (rv != 0)
+        return rv;
     memcpy(key + 1, view->info.options.id.bytes, REPLICA_ID_SIZE);
     replica_kv_batch_delete(log, key, sizeof key);
     key[0] = 'J';
@@ -459,6 +468,8 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
     view->sweeping = left || view_graft_record_floor(view) < view->generations.floor;
     view_refresh_own(view);
     view_save(view, log);
+    if (rv == 0 && view->own_n == 0 && view->info.dirty == 0 && view->info.commit == REPLICA_COMMIT_NONE)
+        rv = view_diverged_forget(view, max, log); /* The view shows nothing but its snapshot. */
     return rv != 0 ? rv : left ? REPLICA_E_AGAIN : 0;
 }
 
@@ -529,6 +540,15 @@ static bool is_committed(const struct replica_view *view, uint64_t generation)
            !view_record_is_frozen(view, generation);
 }
 
+/* The scan is at a key of the index of contents. */
+static bool is_only_here(const struct replica_view *view, const struct replica_scan *scan,
+                         const struct replica_content_id *content)
+{
+    return !is_committed(view, map_key_number(scan)) ||
+           view_diverged_keeps(view, scan->rest + REPLICA_ID_SIZE,
+                               scan->rest_n - REPLICA_ID_SIZE - MAP_VERSION_SIZE, content);
+}
+
 /* Returns 1 with the first view that has not committed the content, or with NULL if there are too many names to look at. */
 static int find_uncommitted(struct replica_views *views, const struct replica_id *volume,
                             const struct replica_content_id *content, const struct replica_view **ret_view)
@@ -542,7 +562,7 @@ static int find_uncommitted(struct replica_views *views, const struct replica_id
         struct replica_id id;
         memcpy(id.bytes, scan.rest, REPLICA_ID_SIZE);
         const struct replica_view *view = replica_view_find_to_close(views, &id);
-        if (view != NULL && !is_committed(view, map_key_number(&scan)) &&
+        if (view != NULL && is_only_here(view, &scan, content) &&
             (volume == NULL || replica_id_equal(volume, &view->info.options.volume)))
             *ret_view = view;
         scan.rv = *ret_view != NULL || looks > REPLICA_VIEWS_VISITED_MAX;

@@ -194,6 +194,10 @@ struct replica_view {
     uint64_t kept;                 /* replica_view_shared_kept */
     struct replica_path_set replaced; /* replica_view_shared_replaced */
     bool is_writing;                  /* The records that are put now are writes (replica/view_shared.h). */
+    bool may_have_journals;           /* Some record may be that of a database's journal. */
+    bool has_diverged;                /* view_diverged.c has records. */
+    bool has_copies;                  /* So has view_copies.c. */
+    uint64_t told_generation;         /* replica_view_copies_tell */
     bool closing;
     bool is_snapshot_lost;             /* replica/view_snapshot.h */
     uint64_t blind_generation;         /* Grafts that were made before it have lost their snapshot. */
@@ -665,6 +669,15 @@ bool view_lost_has_no_content(const struct replica_view *view, uint64_t generati
 /* view_forgotten.c. Errors: CORRUPT, IO, NOMEM. */
 int view_forgotten_load(struct replica_view *view);
 void view_forgotten_clear(const struct replica_view *view, struct replica_kv_batch *log);
+
+/* view_diverged.c and view_copies.c. The records are forgotten in pieces of `max`: AGAIN until 0. Errors: CORRUPT, IO, NOMEM. */
+int view_diverged_load(struct replica_view *view);
+int view_diverged_forget(struct replica_view *view, size_t max, struct replica_kv_batch *log);
+/* Whether the view shows that content at a target, given by its key, although its commit has published something else. */
+bool view_diverged_keeps(const struct replica_view *view, const uint8_t *target, size_t n,
+                         const struct replica_content_id *content);
+int view_copies_load(struct replica_view *view);
+int view_copies_forget(struct replica_view *view, size_t max, struct replica_kv_batch *log);
 
 /* view_mount.c. Errors: CORRUPT, IO, NOMEM. */
 int view_mount_load(struct replica_view *view);

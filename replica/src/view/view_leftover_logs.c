@@ -3,91 +3,27 @@
  * to as well, and its other files are useless without it. */
 #include "replica/view_leftover.h"
 
-#include "replica/append.h"
 #include "replica/error.h"
-#include "replica/merkle.h"
+#include "replica/lines.h"
 #include "replica/mutant.h"
 #include "view/view_change.h"
+#include "view/view_reconcile.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* Progress bars and colors need carriage returns, backspaces and escapes. */
-static bool is_text(const uint8_t *bytes, size_t from, size_t end)
-{
-    for (size_t i = from; i < end; i++)
-        if (bytes[i] < '\a' || (bytes[i] > '\r' && bytes[i] < ' ' && bytes[i] != '\033'))
-            return false;
-    return true;
-}
-
-static bool begins_with(const uint8_t *bytes, size_t n, const struct replica_blob *prefix)
-{
-    if (prefix->kind != REPLICA_BLOB_INLINE || prefix->size > n)
-        return false;
-    return prefix->size == 0 || memcmp(bytes, prefix->data, prefix->size) == 0;
-}
-
-static bool content_adds_text(struct replica_contents *contents, const struct replica_content_id *longer,
-                              const struct replica_entry *shorter, struct replica_buffer *chunk)
-{
-    const uint32_t last = replica_merkle_chunks(longer->length) - 1;
-    const uint64_t last_offset = (uint64_t)last * REPLICA_CHUNK_SIZE;
-    size_t reads = 0;
-
-    if (shorter->blob.kind == REPLICA_BLOB_CONTENT) {
-        if (!replica_append_extends(contents, longer, &shorter->blob.content, &reads))
-            return false;
-    } else if (!replica_append_read_chunk(contents, longer, 0, chunk) ||
-               !begins_with(chunk->data, chunk->size, &shorter->blob)) {
-        return false;
-    }
-
-    const size_t added_at = shorter->size > last_offset ? (size_t)(shorter->size - last_offset) : 0;
-    return replica_append_read_chunk(contents, longer, last, chunk) &&
-           is_text(chunk->data, added_at, chunk->size);
-}
-
-/* Whether the file `longer` is the file `shorter`, followed by text or by nothing. Only its last chunk is examined for
- * text. The result is false for a draft, for any other kind of entry, and if the store lacks what is needed. */
+/* Whether the file `longer` is the file `shorter`, followed by text or by nothing. */
 static bool adds_text(struct replica_contents *contents, const struct replica_entry *longer,
                       const struct replica_entry *shorter)
 {
-    const struct replica_blob *blob = &longer->blob;
-    struct replica_buffer chunk = {0};
+    size_t reads = 0;
 
-    if (longer->kind != REPLICA_KIND_FILE || shorter->kind != REPLICA_KIND_FILE)
-        return false;
-    if (blob->kind == REPLICA_BLOB_INLINE)
-        return begins_with(blob->data, blob->size, &shorter->blob) &&
-               is_text(blob->data, shorter->blob.size, blob->size);
-    if (blob->kind != REPLICA_BLOB_CONTENT || blob->content.length == 0)
+    if (shorter->kind != REPLICA_KIND_FILE)
         return false;
 
-    const bool adds = content_adds_text(contents, &blob->content, shorter, &chunk);
-    replica_buffer_close(&chunk);
-    return adds;
-}
-
-int replica_view_leftover_note_append(struct replica_view *view, struct replica_path path,
-                                      struct replica_kv_batch *log)
-{
-    char text[REPLICA_PATH_MAX + 1];
-    struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
-    struct view_record record = {0};
-
-    int rv = view_full_path(view, path, text, &name.path);
-    if (rv == 0)
-        rv = view_record_find(view, &name, &record);
-    if (rv == 0) {
-        assert(record.generation == view->generations.newest); /* The caller has just created the file. */
-        record.trace.is_appended = true;
-        rv = view_record_write(view, &name, &record, log);
-    }
-
-    view_record_close(&record);
-    return rv;
+    const struct replica_content_id before = view_sides_data_id(shorter);
+    return replica_lines_classify(contents, longer, &before, &reads) == REPLICA_LINES_TEXT;
 }
 
 /* Finding the conflicts */

@@ -97,8 +97,8 @@ static bool has_equal_xattrs(const struct replica_entry *a, const struct replica
            (a->xattrs_size == 0 || memcmp(a->xattrs, b->xattrs, a->xattrs_size) == 0);
 }
 
-static void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
-                                  const struct replica_entry *theirs)
+void view_merge_attributes(struct replica_entry *ours, const struct replica_entry *ancestor,
+                           const struct replica_entry *theirs)
 {
     if (ours->mode == ancestor->mode)
         ours->mode = theirs->mode;

@@ -3,6 +3,7 @@
 
 #include "metadata/entry.h"
 #include "replica/error.h"
+#include "view/view_intent.h"
 #include "view/view_times.h"
 #include "view/view_trace.h"
 
@@ -549,6 +550,19 @@ static int set_trace(struct replica_view *view, const struct record_change *chan
     return rv;
 }
 
+static void set_intent(struct replica_view *view, const struct record_change *change,
+                       const struct view_record *beneath, bool has_existed, struct view_record *record)
+{
+    const struct view_intent_change intended = {.name = change->name,
+                                                .beneath = beneath,
+                                                .entry = change->entry,
+                                                .has_existed = has_existed,
+                                                .is_arrival = change->from.size > 0,
+                                                .continues = change->continues};
+
+    view_intent_set(view, &intended, record);
+}
+
 static int put_record(struct replica_view *view, uint64_t generation, const struct record_change *change,
                       struct replica_kv_batch *log, bool *ret_added, size_t *ret_size)
 {
@@ -581,6 +595,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (rv == 0)
         view_removals_note(view, event_of(change), change->name, found == 0 ? &beneath : NULL, &record, log);
     const bool existed = found == 0 ? !beneath.tombstone : !replica_stamp_is_zero(&record.base);
+    set_intent(view, change, found == 0 ? &beneath : NULL, existed, &record);
     view_record_close(&beneath);
     if (rv != 0)
         return rv;

@@ -66,7 +66,7 @@ int replica_view_settle_next(struct replica_view *view, uint64_t after, uint64_t
 /* Rewrites the overlay record that a `D` key leads to. */
 static int settle_record(struct replica_view *view, const uint8_t *target, size_t n, uint64_t generation,
                          const struct replica_blob *blob, uint64_t size, const int64_t *mtime_ns,
-                         struct replica_kv_batch *log)
+                         uint64_t written_ms, struct replica_kv_batch *log)
 {
     struct view_record record;
     struct map_key overlay, key;
@@ -83,6 +83,8 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
         record.entry.size = size;
         if (mtime_ns != NULL)
             record.entry.mtime_ns = *mtime_ns;
+        if (written_ms > record.trace.intent.written_ms)
+            record.trace.intent.written_ms = written_ms;
         REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, &record);
         view_index(view, &overlay, generation, &record.entry, true, log);
     }
@@ -91,7 +93,8 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
 }
 
 int replica_view_settle(struct replica_view *view, uint64_t draft, const struct replica_blob *blob,
-                        uint64_t size, const int64_t *mtime_ns, struct replica_kv_batch *log)
+                        uint64_t size, const int64_t *mtime_ns, uint64_t written_ms,
+                        struct replica_kv_batch *log)
 {
     struct map_key prefix;
     assert(blob->kind != REPLICA_BLOB_DRAFT);
@@ -99,6 +102,6 @@ int replica_view_settle(struct replica_view *view, uint64_t draft, const struct 
     struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
     while (replica_scan_next(&scan))
         scan.rv = settle_record(view, scan.rest, scan.rest_n - MAP_VERSION_SIZE, map_key_number(&scan), blob,
-                                size, mtime_ns, log);
+                                size, mtime_ns, written_ms, log);
     return replica_scan_end(&scan);
 }

@@ -87,6 +87,8 @@ struct world;
     X(SHARED_LOST, "a rank lost the race for a name")                                                        \
     X(SHARED_STRANDED, "a file's directory was renamed before its close")                                    \
     X(APPEND_MERGED, "an append was repeated on newer data")                                                 \
+    X(CONFLICT_COPIED, "a save that had lost to a later write got a copy")                                   \
+    X(CONFLICT_LOG_SHARED, "a commit published the lines that another node had appended")                    \
     X(LOCKED_INCREMENT, "an increment under a file lock was acknowledged")                                   \
     X(LOCKS_LOST, "a holder lost its file locks")                                                            \
     X(LOCK_TAKEN_OVER, "a lock was granted while its former holder still believed in it")                    \

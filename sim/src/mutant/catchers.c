@@ -450,6 +450,21 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LOCK_WITHOUT_SHARE] = "test_world_locks/one_node_cannot_fill_the_queue",
     [REPLICA_MUTANT_LOCK_WITHOUT_PERMISSION] = "test_world_locks/an_exclusive_lock_needs_write_permission",
     [REPLICA_MUTANT_LOCK_UNBOUNDED_WORK] = "test_world_locks/a_crowded_file_is_examined_in_parts",
+    [REPLICA_MUTANT_CONFLICT_LAST_COMMIT_WINS] =
+        "test_world_conflict/the_later_save_wins_whichever_is_committed_first",
+    [REPLICA_MUTANT_CONFLICT_BY_TIME_OF_COMMIT] =
+        "test_world_conflict/the_later_save_wins_whichever_is_committed_first",
+    [REPLICA_MUTANT_CONFLICT_NEVER_LATE] =
+        "test_world_conflict/a_node_that_returns_does_not_replace_later_work",
+    [REPLICA_MUTANT_CONFLICT_ALL_ARE_SAVES] = "test_world_conflict/attributes_apply_to_the_newer_data",
+    [REPLICA_MUTANT_CONFLICT_WITHOUT_CONDITIONS] =
+        "test_world_conflict/writers_that_create_one_log_at_the_same_time_keep_all_lines",
+    [REPLICA_MUTANT_CONFLICT_FORGET_DIVERGENCE] =
+        "test_world_conflict/a_merged_log_survives_reloads_and_restarts",
+    [REPLICA_MUTANT_CONFLICT_WITHOUT_COPY] =
+        "test_world_conflict/a_change_in_place_gets_a_copy_that_follows_it",
+    [REPLICA_MUTANT_CONFLICT_JOURNALS_APART] =
+        "test_world_conflict/a_database_and_its_journal_conflict_as_one",
     [REPLICA_MUTANT_LEFTOVER_WITHOUT_CONDITION] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
     [REPLICA_MUTANT_LEFTOVER_MERGE_SHARED] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
     [REPLICA_MUTANT_LEFTOVER_LOG_TAKES_ALL] =

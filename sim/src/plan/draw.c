@@ -22,6 +22,7 @@
 #define CONDITIONS_PERCENT 40
 #define NEWCOMERS_PERCENT  30
 #define LEFTOVERS_PERCENT  30
+#define RIVALS_PERCENT     30
 #define NAT_PERCENT        25
 #define FREEING_PERCENT    50
 #define ERASURE_PERCENT    20 /* of the plans with a bucket */
@@ -51,7 +52,8 @@ enum stream {
     STREAM_ERASURE,
     STREAM_FREEING,
     STREAM_NAT = 400,
-    STREAM_SCATTERED = 410
+    STREAM_SCATTERED = 410,
+    STREAM_RIVALS = 420
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -286,6 +288,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_FREEING);
     if (chance(&drawing, FREEING_PERCENT))
         draw_freeing(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_RIVALS);
+    if (chance(&drawing, RIVALS_PERCENT))
+        draw_rivals(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

@@ -57,6 +57,7 @@ struct run {
     size_t kept_n;
     struct scattered_read *scattered; /* the latest first */
     struct races *races;              /* NULL: none has begun */
+    struct rivals *rivals;            /* likewise */
     struct bulk *bulks;               /* likewise */
     bool *active;                     /* of each step that is a fault: it has begun and is not over */
     struct replica_id locked;         /* the volume whose locks programs have taken; zero: none */
@@ -108,6 +109,10 @@ void plan_race_finish(struct run *run, uint64_t ms);
 /* Judges the races, once the cluster is at rest. */
 void plan_race_end(struct run *run);
 void plan_race_close(struct run *run);
+
+void plan_rivals_step(struct run *run, const struct plan_step *step, const struct replica_id *volume);
+/* Judges what the rivals have published, once the cluster is at rest. */
+void plan_rivals_end(struct run *run);
 
 /* They overlap as they like: what is wrong follows from all that go on. False: the atlas leaves it out. */
 bool fault_begin(struct run *run, size_t step);

@@ -99,6 +99,9 @@ enum plan_race {
     PLAN_RACES
 };
 
+/* What a program does in the step `rival` (rivals.c). */
+enum plan_deed { PLAN_DEED_APPEND, PLAN_DEED_SAVE, PLAN_DEED_CHMOD, PLAN_DEED_COMMIT, PLAN_DEED_RELOAD };
+
 /* X(SYMBOL, name, min, max) of what steps take. */
 #define PLAN_FIELDS(X)                                                                                       \
     X(NODE, "node", 0, PLAN_NODES_MAX - 1)                                                                   \
@@ -127,6 +130,7 @@ enum plan_race {
     X(RATE, "rate", 1, 1000000)                                                                              \
     X(HOW, "how", 0, 2)                                                                                      \
     X(RACE, "kind", 0, PLAN_RACES - 1)                                                                       \
+    X(DEED, "deed", 0, PLAN_DEED_RELOAD)                                                                     \
     X(RANKS, "ranks", 1, 256)                                                                                \
     X(RANK, "rank", 0, 255)
 
@@ -168,6 +172,9 @@ enum plan_field {
     X(ABANDON, "abandon", "the view's writer dies (0), ends gracefully (1), or dies and gets an heir (2)",   \
       FIELD_NODE, FIELD_VOLUME, FIELD_HOW)                                                                   \
     X(COMMIT_AUTO, "commit-auto", "the view commits although no user has asked", FIELD_NODE, FIELD_VOLUME)   \
+    X(RIVAL, "rival",                                                                                        \
+      "a view of its own appends (0), saves (1), sets a mode (2), commits (3) or reloads (4)", FIELD_NODE,   \
+      FIELD_VOLUME, FIELD_DEED)                                                                              \
     X(RACE, "race", "ranks on the node and on these others race in shared views", FIELD_NODE, FIELD_NODES,   \
       FIELD_VOLUME, FIELD_RACE, FIELD_BYTES)                                                                 \
     X(TAG, "tag", "a tag is set to what the view shows", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)               \

@@ -262,6 +262,7 @@ static void run_phases(struct run *run)
     if (!world_converge(run->world, CONVERGE_MS))
         return;
     plan_race_end(run);
+    plan_rivals_end(run);
     record->rested_s = record == &none ? 0 : plan_record_changed(record);
     if (work_once_more(run) && plan_locks_end(run) && plan_origin_end(run) &&
         world_converge(run->world, CONVERGE_MS) && plan_bucket_end(run))
@@ -313,6 +314,7 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     world_destroy(&run.world);
     plan_scattered_close(&run, ret_result);
     world_bucket_destroy(&run.bucket);
+    free(run.rivals);
     free(run.active);
     free(run.bulks);
     free(run.asked);

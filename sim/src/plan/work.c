@@ -368,6 +368,10 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         if (*joined != NULL)
             world_call_cancel(run->world, *joined);
         break;
+    case STEP_RIVAL:
+        plan_rivals_step(run, step,
+                         &replica_view_info(world_view_find(run->world, node, view))->options.volume);
+        break;
     case STEP_RACE:
         plan_race_begin(run, at, &replica_view_info(world_view_find(run->world, node, view))->options.volume);
         break;

@@ -133,13 +133,18 @@ bool quorum_may(const struct gossip_quorum *quorum, const struct replica_id *vol
     return false;
 }
 
+static bool commit_refers(const struct commit *commit, const struct replica_content_id *content)
+{
+    return (commit->ops_content.length > 0 && replica_content_id_equal(&commit->ops_content, content)) ||
+           quorum_writer_reconcile_refers(commit, content);
+}
+
 bool gossip_quorum_refers(const struct gossip_quorum *quorum, const struct replica_id *volume,
                           const struct replica_content_id *content)
 {
     for (size_t i = 0; i < quorum->commits_n; i++)
-        if (quorum->commits[i]->ops_content.length > 0 &&
-            (volume == NULL || replica_id_equal(&quorum->commits[i]->volume, volume)) &&
-            replica_content_id_equal(&quorum->commits[i]->ops_content, content))
+        if ((volume == NULL || replica_id_equal(&quorum->commits[i]->volume, volume)) &&
+            commit_refers(quorum->commits[i], content))
             return true;
     return quorum_offer_refers(quorum, volume, content) || quorum_admission_refers(quorum, volume, content);
 }

@@ -293,6 +293,7 @@ struct gossip_quorum_event {
     const struct gossip_snapshot *up_to;
     uint64_t draft, size;
     const int64_t *mtime_ns;
+    uint64_t written_ms;
     struct replica_blob blob;
     int code;
     struct replica_content_id content;

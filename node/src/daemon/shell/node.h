@@ -96,6 +96,8 @@ struct node_capacity node_space_measure(struct node *node);
 const struct gossip_peer *node_get_peer(struct node *node);
 /* Of the drafts of a view that are being hashed for a commit, bytes read so far; 0: there are none. */
 uint64_t node_settle_bytes(const struct node *node, const struct replica_id *view);
+/* A program has just changed the data of that draft. Any thread. */
+void node_settle_note_write(struct node *node, uint64_t draft);
 /* Whether the node commits that view by itself: it is AUTO, and its volume was not deleted. */
 bool node_publishes(const struct node *node, const struct replica_view_info *info);
 const struct node_config *node_get_config(struct node *node);

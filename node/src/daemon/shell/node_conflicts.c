@@ -2,6 +2,7 @@
 
 #include "daemon/shell/node_internal.h"
 #include "replica/map_conflict.h"
+#include "replica/view_copies.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,6 +12,7 @@
 struct noting {
     struct node *node;
     struct replica_id self;
+    const struct replica_volume *volume; /* of copies */
     size_t logged_n;
 };
 
@@ -63,6 +65,7 @@ static void add_conflict(void *context, const struct replica_map_conflict *found
     conflict->lost_commit = found->lost_commit;
     conflict->loser = found->loser;
     conflict->winner = found->winner;
+    conflict->copy = "";
     memcpy(conflict->path, found->path.text, found->path.size);
 
     make_room(noting->node, conflict);
@@ -86,11 +89,103 @@ void node_conflicts_note(struct node *node, const struct replica_kv_batch *map)
                                         &(struct noting){.node = node, .self = self.store});
 }
 
+/* Copies */
+
+static int read_version(const struct replica_volume *volume, const char *path,
+                        struct replica_version *ret_version)
+{
+    const struct replica_target_name name = {.path = {path, strlen(path)}};
+    return replica_map_get(replica_volume_map(volume), &name, replica_volume_state(volume)->applied_seq,
+                           ret_version);
+}
+
+static bool is_listed(const struct node *node, const struct node_conflict *conflict)
+{
+    REPLICA_LIST_EACH (const struct node_conflict, other, &node->conflicts, link)
+        if (replica_id_equal(&other->volume, &conflict->volume) && strcmp(other->copy, conflict->copy) == 0)
+            return true;
+    return false;
+}
+
+static void log_copy(const struct node *node, const struct node_conflict *conflict, bool is_in_place)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(node->peer), &conflict->volume);
+
+    if (volume == NULL)
+        return;
+
+    node_log(
+        NODE_LOG_WARNING, "conflict_copied",
+        "volume=%s path=\"%s\" copy=\"%s\" text=\"%s, so this node's version was committed as that copy\"",
+        volume->name, conflict->path, conflict->copy,
+        is_in_place ? "another writer has changed the file too"
+                    : "another writer has saved or removed the file later");
+}
+
+static void add_copy(void *context, const struct replica_view_copy *copy)
+{
+    struct noting *noting = context;
+    const struct replica_volume_state *state = replica_volume_state(noting->volume);
+    struct replica_version winner = {0};
+
+    struct node_conflict *conflict = calloc(1, sizeof *conflict + copy->path.size + copy->copy.size + 2);
+    if (conflict == NULL)
+        return;
+    memcpy(conflict->path, copy->path.text, copy->path.size);
+    conflict->copy = memcpy(conflict->path + copy->path.size + 1, copy->copy.text, copy->copy.size);
+    conflict->volume = state->id;
+
+    /* A database gets its copy again in each commit. */
+    if (is_listed(noting->node, conflict)) {
+        free(conflict);
+        return;
+    }
+
+    conflict->apply_seq = state->applied_seq;
+    conflict->time_ms = node_wall_ms();
+    conflict->loser = noting->self;
+    if (read_version(noting->volume, conflict->path, &winner) == 0)
+        conflict->winner = winner.node;
+    replica_version_close(&winner);
+
+    make_room(noting->node, conflict);
+    replica_list_prepend(&noting->node->conflicts, &conflict->link);
+    noting->node->lost_total++;
+    if (noting->logged_n++ < LOGGED_MAX)
+        log_copy(noting->node, conflict, copy->is_in_place);
+}
+
+void node_conflicts_note_copies(struct node *node, const struct replica_id *id)
+{
+    const struct replica_view *view = replica_view_find(gossip_peer_views(node->peer), id);
+    struct noting noting = {.node = node, .self = node->store->id};
+
+    if (view != NULL)
+        noting.volume = gossip_peer_volume(node->peer, &replica_view_info(view)->options.volume);
+    if (noting.volume != NULL)
+        (void)replica_view_copies_each(view, replica_view_copies_of_last_commit(view), add_copy, &noting);
+}
+
+/* The list */
+
+/* A commit can return before its own node has applied it, so only a removal counts. */
+static bool is_copy_removed(const struct replica_volume *volume, const struct node_conflict *conflict)
+{
+    struct replica_version version = {0};
+
+    const bool is_removed = read_version(volume, conflict->copy, &version) == 0 && version.tombstone;
+    replica_version_close(&version);
+    return is_removed;
+}
+
 /* A sweep has removed the versions that were lost up to its place. */
 static bool is_restorable(const struct node *node, const struct node_conflict *conflict)
 {
     const struct replica_volume *volume = gossip_peer_volume(node->peer, &conflict->volume);
 
+    if (volume != NULL && conflict->copy[0] != '\0')
+        return !is_copy_removed(volume, conflict);
     return volume != NULL && conflict->apply_seq > replica_volume_state(volume)->swept_seq;
 }
 

@@ -4,7 +4,9 @@
  * so its node learns of the loss only when it applies the other commit. Both nodes apply both commits, and so both find
  * the conflict here, without a message.
  *
- * A conflict is listed for as long as the history can restore its lost version. A restart forgets the list, but
+ * A file that this node has committed to lost+found-… instead (replica/view_copies.h) is listed too, until that copy is removed.
+ *
+ * Any other conflict is listed for as long as the history can restore its lost version. A restart forgets the list, but
  * `remora log --lost` still has the versions. Loop only. */
 #ifndef NODE_CONFLICTS_H
 #define NODE_CONFLICTS_H
@@ -25,11 +27,14 @@ struct node_conflict {
     uint64_t time_ms;                /* when this node applied that commit */
     struct replica_id lost_commit;   /* that wrote the lost version */
     struct replica_id loser, winner; /* stores */
+    const char *copy;                /* in lost+found-…, or empty; it lies behind the path */
     char path[];
 };
 
 /* After a step's batch has been written to the map. */
 void node_conflicts_note(struct node *node, const struct replica_kv_batch *map);
+/* A commit of the view has returned. */
+void node_conflicts_note_copies(struct node *node, const struct replica_id *view);
 /* Returns the list of struct node_conflict, the newest first. It is borrowed until the next step. */
 const struct replica_list *node_conflicts_list(struct node *node);
 void node_conflicts_close(struct node *node);

@@ -263,6 +263,8 @@ struct node_registration {
     const void *self_at;
 };
 
+#define NODE_WRITE_TIMES 16384 /* drafts; more than a program creates between two background commits */
+
 struct node {
     const struct node_assembly *assembly;
     void *parts; /* the assembly's */
@@ -306,8 +308,9 @@ struct node {
     struct node_post again;
     struct node_timer *wake, *quiet;
     uint64_t wake_at_ms;
-    struct gossip_outbox outbox;  /* what leaves once its batch is durable */
-    struct replica_list settling; /* drafts that are becoming contents */
+    struct gossip_outbox outbox;                    /* what leaves once its batch is durable */
+    struct replica_list settling;                   /* drafts that are becoming contents */
+    _Atomic uint64_t write_times[NODE_WRITE_TIMES]; /* node_settle.c */
 
     /* requests */
     uint64_t next_token;

@@ -96,6 +96,7 @@ void node_lost_note(struct node *node, const struct replica_id *view, const uint
     struct replica_pack_reader reader = GOSSIP_ANSWER_TAIL(struct gossip_committed, result, n);
     struct replica_path path;
     struct node_lost *lost;
+    node_conflicts_note_copies(node, view);
     if (committed.lost_n == 0)
         return;
     lost = add_lost(node, view);

@@ -19,6 +19,7 @@
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/merkle.h"
+#include "replica/view_reconcile.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -42,6 +43,31 @@ struct settle {
     struct replica_space_waiter space_waiter;
     unsigned fetches; /* of parts of the draft's base, so far */
 };
+
+/* The times of writes. A program can set a draft's mtime, so the node keeps them itself. Drafts share the slots by their numbers, and the
+ * time at which a draft began stands in for one that was displaced. A slot has the time in its low bits, and more of the number above. */
+
+#define WRITE_TIME_BITS 43 /* milliseconds until the year 2248 */
+
+static uint64_t tag_of(uint64_t draft)
+{
+    return draft / NODE_WRITE_TIMES << WRITE_TIME_BITS;
+}
+
+void node_settle_note_write(struct node *node, uint64_t draft)
+{
+    atomic_store_explicit(&node->write_times[draft % NODE_WRITE_TIMES], tag_of(draft) | node_wall_ms(),
+                          memory_order_relaxed);
+}
+
+/* 0: it is not known. */
+static uint64_t find_last_write(struct node *node, uint64_t draft)
+{
+    const uint64_t written_ms = atomic_load(&node->write_times[draft % NODE_WRITE_TIMES]) ^ tag_of(draft);
+    return written_ms >> WRITE_TIME_BITS == 0 ? written_ms : 0;
+}
+
+/* Settling */
 
 static void settled(struct node_job *job);
 
@@ -155,6 +181,7 @@ static void report(struct settle *settle)
                                       .draft = settle->order.draft,
                                       .blob = settle->draft.blob,
                                       .size = settle->draft.size,
+                                      .written_ms = find_last_write(node, settle->order.draft),
                                       .has_base = settle->has_good_base,
                                       .code = settle->code};
     if (settle->code == 0 && settle->draft.blob.kind == REPLICA_BLOB_CONTENT)
@@ -199,7 +226,8 @@ void node_settle(struct node *node, const struct gossip_settle *order)
     if (view != NULL) {
         settle->draft.derivation = (struct replica_derived_request){
             .volume = replica_view_info(view)->options.volume, .progress = count_read, .context = settle};
-        settle->draft.may_derive = may_derive(node, &settle->draft.derivation.volume, settle->draft.size);
+        settle->draft.may_derive = may_derive(node, &settle->draft.derivation.volume, settle->draft.size) &&
+                                   !replica_view_reconcile_has_diverged(view, order->draft);
     }
     settle->route = node_route_of_draft(node, view, order->draft, settle->draft.size);
     replica_list_append(&node->settling, &settle->link);

@@ -74,11 +74,19 @@ static int allocate_draft(struct node_file *file, struct file_version *version, 
     return rv;
 }
 
+/* The same for a change of the data, whose time decides conflicts. */
+static int written(const struct node_file *file, struct file_version *version, int rv)
+{
+    if (rv == 0)
+        node_settle_note_write(file->files->node, replica_draft_number(version->draft));
+    return changed(version, rv);
+}
+
 int node_file_write(struct node_file *file, const void *data, size_t n, uint64_t offset)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : write_draft(file, version, data, n, offset);
-    return changed(version, rv);
+    return written(file, version, rv);
 }
 
 /* The size and the write must concern the same version. */
@@ -92,21 +100,21 @@ int node_file_append(struct node_file *file, const void *data, size_t n, uint64_
         node_files_look(file, &times);
         *ret_offset = times.size;
     }
-    return changed(version, rv != 0 ? rv : write_draft(file, version, data, n, *ret_offset));
+    return written(file, version, rv != 0 ? rv : write_draft(file, version, data, n, *ret_offset));
 }
 
 int node_file_truncate(struct node_file *file, uint64_t size)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : truncate_draft(file, version, size);
-    return changed(version, rv);
+    return written(file, version, rv);
 }
 
 int node_file_punch(struct node_file *file, uint64_t offset, uint64_t n)
 {
     struct file_version *version = writable(file);
     int rv = version == NULL ? REPLICA_E_AGAIN : replica_draft_punch(version->draft, offset, n);
-    return changed(version, rv);
+    return written(file, version, rv);
 }
 
 int node_file_allocate(struct node_file *file, uint64_t offset, uint64_t n, bool keep_size)

@@ -15,6 +15,7 @@
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/merkle.h"
+#include "replica/view_intent.h"
 #include "replica/view_unfinished.h"
 
 #include <assert.h>
@@ -151,6 +152,16 @@ static int write_entry(const struct file_begin *begin, struct replica_view *view
     return rv;
 }
 
+static int note_intent(const struct file_begin *begin, struct replica_view *view, struct replica_path path,
+                       struct replica_kv_batch *log)
+{
+    if (begin->keep == 0)
+        return replica_view_intent_note_save(view, path, log);
+    if (begin->beginning->appends)
+        return replica_view_intent_note_append(view, path, false /* is_created */, log);
+    return 0;
+}
+
 static int name_draft(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     struct file_begin *begin = context;
@@ -167,6 +178,8 @@ static int name_draft(void *context, struct replica_view *view, struct replica_k
         return 0;
     if (rv == 0)
         rv = write_entry(begin, view, path, log);
+    if (rv == 0)
+        rv = note_intent(begin, view, path, log);
     if (rv == 0 && tracker != NULL && tracker->follow != NULL)
         rv = tracker->follow(tracker, view, path, log);
     if (rv == 0 && tracker != NULL)

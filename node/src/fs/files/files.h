@@ -207,6 +207,7 @@ struct node_file_beginning {
     struct node_file_tracker *tracker;
     uint64_t keep;      /* bytes of what it is now that are wanted: 0 for O_TRUNC, else UINT64_MAX */
     uint64_t offset, n; /* the range that is about to change; for a truncation, the new size and 0 */
+    bool appends;       /* The change comes from a descriptor with O_APPEND. */
     bool is_finished;   /* A draft that the file has stays as it is, if the view keeps finished versions. */
     uint32_t timeout_ms;
     /* While bytes of what it is now are fetched; may be NULL */

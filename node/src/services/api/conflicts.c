@@ -17,6 +17,8 @@ static void pack_conflict(struct api_call *call, const struct gossip_volume *vol
     api_pack_hex(out, "commit", conflict->lost_commit.bytes, REPLICA_ID_SIZE);
     api_pack_store_name(out, "loser", member, &conflict->loser);
     api_pack_store_name(out, "winner", member, &conflict->winner);
+    if (conflict->copy[0] != '\0')
+        api_pack_cstr(out, "copy", conflict->copy);
     api_pack_end(out);
 }
 

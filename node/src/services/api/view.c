@@ -9,6 +9,7 @@
 #include "replica/contents_draft.h"
 #include "replica/view_settled.h"
 #include "replica/view_sub.h"
+#include "services/api/view_copies.h"
 #include "services/api/view_killed.h"
 
 #include <string.h>
@@ -158,6 +159,7 @@ void api_view_list(struct api_call *call)
         api_pack_map(&call->page, NULL);
         pack_view(&call->page, control, info, under);
         api_view_killed_pack(&call->page, view);
+        api_view_copies_pack(&call->page, view, 0);
         if (sizes)
             pack_drafts(call, &call->page, view);
         api_pack_end(&call->page);

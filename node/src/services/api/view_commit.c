@@ -14,6 +14,7 @@
 #include "replica/view_unfinished.h"
 #include "replica/view_unseen.h"
 #include "services/api/message.h"
+#include "services/api/view_copies.h"
 #include "services/api/view_killed.h"
 
 #include <assert.h>
@@ -127,6 +128,20 @@ static void report_omissions(struct api_call *call, const struct committing *com
     api_view_killed_pack_commit(&call->result, view, &committing->abandoned, may_take, unfinished);
 }
 
+/* The commit has just succeeded. Returns 0, or answers the call. */
+static int report_copies(struct api_call *call, const struct committing *committing)
+{
+    struct replica_view *view = api_call_view(call);
+
+    if (view == NULL)
+        return 0;
+    if (!committing->is_automatic)
+        return api_view_copies_tell(call, view);
+
+    api_view_copies_pack(&call->result, view, 0);
+    return 0;
+}
+
 /* The commit has just been answered. */
 static bool needs_confirmation(struct api_call *call)
 {
@@ -181,8 +196,9 @@ static void commit_view(struct api_call *call)
                 API_AWAIT(call, request_confirmation(call));
                 if (call->code == REPLICA_E_BUSY)
                     continue;
-                api_view_commit_reply(call, 0, (const uint8_t *)&committing->nothing,
-                                      sizeof committing->nothing);
+                if (report_copies(call, committing) == 0)
+                    api_view_commit_reply(call, 0, (const uint8_t *)&committing->nothing,
+                                          sizeof committing->nothing);
                 return;
             }
             if (call->code != REPLICA_E_NOSPACE ||
@@ -190,6 +206,8 @@ static void commit_view(struct api_call *call)
                 break;
             API_AWAIT(call, api_task_sleep(call, REPLICA_SPACE_AGAIN_MS));
         }
+        if (call->code == 0 && report_copies(call, committing) != 0)
+            return;
         if (call->code == 0 || committing->conditions.size == 0) {
             report_omissions(call, committing);
             api_view_commit_reply(call, call->code, call->answer, call->answer_n);

@@ -100,6 +100,8 @@ int cli_commit_part(struct cli *cli, struct remora_commit *ret_commit)
         return cli_fail(CLI_INDETERMINATE, "%s; see `remora log` for the outcome", remora_error(cli->remora));
     if (error == REPLICA_E_CONFLICT) {
         cli_print_json(cli, FIELDS(field_text("conflict", remora_error(cli->remora))));
+        if (!cli_flag(cli, "if-unchanged"))
+            return cli_fail(CLI_BUSY, "%s", remora_error(cli->remora));
         return cli_fail(CLI_BUSY,
                         "%s: drop them with `remora discard` (unmount first), or overwrite that commit with "
                         "a plain `remora commit`",

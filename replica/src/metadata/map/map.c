@@ -1,7 +1,9 @@
 /* Keys, records, raw reads. */
 #include "metadata/map/map.h"
 
+#include "metadata/entry.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <string.h>
@@ -125,6 +127,20 @@ void replica_version_close(struct replica_version *version)
     replica_version_init(version);
 }
 
+/* Earlier releases refuse a version with further items, but skip those at the end of its entry. */
+static void code_entry_with_time(struct replica_codec *c, struct replica_version *version)
+{
+    struct entry_mark mark = {0};
+
+    if (!replica_codec_is_decoding(c) && version->written_ms != version->time_ms)
+        mark.trace.intent.written_ms = version->written_ms;
+    entry_code_with_mark(c, &version->entry, &mark);
+
+    if (replica_codec_is_decoding(c))
+        version->written_ms =
+            mark.trace.intent.written_ms != 0 ? mark.trace.intent.written_ms : version->time_ms;
+}
+
 static void code_version(struct replica_codec *c, struct replica_version *version)
 {
     replica_codec_begin(c);
@@ -133,18 +149,21 @@ static void code_version(struct replica_codec *c, struct replica_version *versio
     replica_codec_stamp(c, &version->base);
     replica_codec_id(c, &version->node);
     replica_codec_uint(c, &version->time_ms, UINT64_MAX);
-    replica_entry_code_optional(c, &version->entry);
+    code_entry_with_time(c, version);
     replica_codec_end_exact(c);
 }
 
 void map_version_pack(struct replica_buffer *out, const struct replica_apply *apply,
                       const struct replica_op *op)
 {
+    /* A removal has no entry, so its only time is that of the write. */
+    const uint64_t written_ms = apply->time_ms - replica_min(op->age_ms, apply->time_ms);
     const struct replica_version version = {.tombstone = op->tombstone,
                                             .stamp = apply->stamp,
                                             .base = op->base,
                                             .node = apply->node,
-                                            .time_ms = apply->time_ms,
+                                            .time_ms = op->tombstone ? written_ms : apply->time_ms,
+                                            .written_ms = written_ms,
                                             .entry = op->entry};
     assert(op->tombstone || op->entry.kind != 0);
     REPLICA_ENCODE(out, code_version, &version);

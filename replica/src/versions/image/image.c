@@ -15,6 +15,7 @@
 #include "replica/error.h"
 #include "replica/lean.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <string.h>
@@ -201,6 +202,8 @@ static struct replica_op op_on(const struct replica_target_name *name, const str
                                .base = version->base,
                                .tombstone = version->tombstone,
                                .times.are_given = true,
+                               .age_ms =
+                                   version->time_ms - replica_min(version->written_ms, version->time_ms),
                                .entry = version->entry};
 }
 

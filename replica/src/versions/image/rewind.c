@@ -177,71 +177,6 @@ static int find_missing(void *context, const struct replica_op *op)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-struct merging {
-    struct replica_op *added; /* sorted */
-    size_t added_n, at;
-    struct replica_buffer out;
-    uint64_t out_n;
-};
-
-static int compare_ops(const void *a, const void *b)
-{
-    return replica_op_compare(a, b);
-}
-
-/* Writes the added ops that sort before op, then op, which overrides an added op of its target. NULL: the
- * rest. */
-static int merge_op(void *context, const struct replica_op *op)
-{
-    struct merging *merging = context;
-    for (; merging->at < merging->added_n; merging->at++) {
-        const struct replica_op *added = &merging->added[merging->at];
-        const int order = op == NULL ? -1 : replica_op_compare(added, op);
-        if (order > 0)
-            break;
-        if (order < 0 && (merging->at == 0 || replica_op_compare(added - 1, added) != 0)) {
-            replica_op_pack(&merging->out, added);
-            merging->out_n++;
-        }
-    }
-    if (op != NULL) {
-        replica_op_pack(&merging->out, op);
-        merging->out_n++;
-    }
-    return merging->out.failed ? REPLICA_E_NOMEM : 0;
-}
-
-static int add_missing(const struct replica_buffer *missing, struct replica_buffer *ops, uint64_t *op_count)
-{
-    struct merging merging = {.added = NULL};
-    struct replica_pack_reader reader;
-    size_t capacity = 0;
-    int rv = 0;
-    if (missing->size == 0)
-        return 0;
-    replica_buffer_init(&merging.out);
-    replica_pack_reader_init(&reader, missing->data, missing->size);
-    do {
-        if (replica_grow(&merging.added, merging.added_n, &capacity, sizeof *merging.added) != 0)
-            rv = REPLICA_E_NOMEM;
-        else if (replica_op_read(&reader, &merging.added[merging.added_n++]) != 0)
-            rv = REPLICA_E_CORRUPT;
-    } while (rv == 0 && reader.offset < reader.size);
-    if (rv == 0) {
-        qsort(merging.added, merging.added_n, sizeof *merging.added, compare_ops);
-        rv = replica_ops_each(ops->data, ops->size, merge_op, &merging);
-    }
-    if (rv == 0)
-        rv = merge_op(&merging, NULL);
-    free(merging.added);
-    replica_buffer_close(rv == 0 ? ops : &merging.out);
-    if (rv == 0) {
-        *ops = merging.out;
-        *op_count = merging.out_n;
-    }
-    return rv;
-}
-
 int replica_rewind_complete_ops(const struct replica_volume *volume,
                                 struct replica_rewind_completion *completion, struct replica_buffer *ops,
                                 uint64_t *op_count)
@@ -259,7 +194,7 @@ int replica_rewind_complete_ops(const struct replica_volume *volume,
         return rv != 0 ? rv : REPLICA_E_NOMEM;
     completion->offset += reader.offset;
     return completion->offset < ops->size ? REPLICA_E_AGAIN
-                                          : add_missing(&completion->missing, ops, op_count);
+                                          : replica_ops_insert(&completion->missing, ops, op_count);
 }
 
 void replica_rewind_completion_close(struct replica_rewind_completion *completion)

@@ -229,7 +229,7 @@ static void mount_settle(void)
 
         const struct replica_entry entry = support_file(text);
         const int rv =
-            replica_view_settle(mount.view, draft, &entry.blob, entry.size, NULL, &mount.fixture->log);
+            replica_view_settle(mount.view, draft, &entry.blob, entry.size, NULL, 0, &mount.fixture->log);
         assert_int_equal(done(mount.fixture, rv), 0);
     }
 }

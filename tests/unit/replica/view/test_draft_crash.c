@@ -254,8 +254,8 @@ static int settle(struct trial *t)
     const int rv = replica_draft_settle(t->contents, blob.draft, &settling);
     if (rv != 0)
         return rv;
-    assert_int_equal(replica_view_settle(t->view, blob.draft, &settling.blob, settling.size, NULL, &t->batch),
-                     0);
+    assert_int_equal(
+        replica_view_settle(t->view, blob.draft, &settling.blob, settling.size, NULL, 0, &t->batch), 0);
     apply(t);
     return 0;
 }

@@ -165,9 +165,10 @@ static void drafts_become_contents(void **state)
     assert_int_equal(replica_view_settle_next(view, 20, &number), REPLICA_E_NOTFOUND); /* 30 is not frozen */
     assert_int_equal(replica_view_table_refers(fixture->views, NULL, &content.blob.content, &refers), 0);
     assert_false(refers);
-    assert_int_equal(done(fixture, replica_view_settle(view, 17, &content.blob, 5000, NULL, &fixture->log)),
+    assert_int_equal(
+        done(fixture, replica_view_settle(view, 17, &content.blob, 5000, NULL, 0, &fixture->log)), 0);
+    assert_int_equal(done(fixture, replica_view_settle(view, 20, &inline_blob, 3, NULL, 0, &fixture->log)),
                      0);
-    assert_int_equal(done(fixture, replica_view_settle(view, 20, &inline_blob, 3, NULL, &fixture->log)), 0);
     assert_int_equal(replica_view_settle_next(view, 0, &number), REPLICA_E_NOTFOUND);
     assert_string_equal(shown(view, "g"), "abc*1");
     assert_string_equal(shown(view, "h"), "draft 30");
@@ -203,7 +204,7 @@ static void settle_at_f(struct fixture *fixture, struct replica_view *view,
     assert_int_equal(done(fixture, replica_view_put(view, support_path("f"), &entry, &fixture->log)), 0);
     assert_int_equal(freeze(fixture, view), 0);
     assert_int_equal(done(fixture, replica_view_settle(view, draft, &content->blob, content->size,
-                                                       &content->mtime_ns, &fixture->log)),
+                                                       &content->mtime_ns, 0, &fixture->log)),
                      0);
 }
 
@@ -424,7 +425,7 @@ static void a_draft_ends_with_its_last_name(void **state)
     assert_int_equal(unnamed_by(fixture, replica_view_put(view, h, &draft, log)), 17);
     assert_int_equal(freeze(fixture, view), 0);
     assert_int_equal(unnamed_by(fixture, replica_view_remove(view, h, log)), 0); /* it is in flight */
-    assert_int_equal(unnamed_by(fixture, replica_view_settle(view, 18, &small.blob, 5, NULL, log)), 18);
+    assert_int_equal(unnamed_by(fixture, replica_view_settle(view, 18, &small.blob, 5, NULL, 0, log)), 18);
     publish(fixture, view);
     draft.blob.draft = 19;
     assert_int_equal(unnamed_by(fixture, replica_view_put(view, f, &draft, log)), 0);

@@ -128,7 +128,8 @@ static void settle_all(void)
         const size_t n = (size_t)snprintf(text, sizeof text, "%d", (int)draft);
         const struct replica_blob blob = {
             .kind = REPLICA_BLOB_INLINE, .data = (const uint8_t *)text, .size = n};
-        assert_int_equal(done(fixture, replica_view_settle(view, draft, &blob, n, NULL, &fixture->log)), 0);
+        assert_int_equal(done(fixture, replica_view_settle(view, draft, &blob, n, NULL, 0, &fixture->log)),
+                         0);
     }
 }
 
@@ -246,7 +247,7 @@ static void a_commit_in_flight_makes_no_difference(void **state)
     save("ck2", UNSYNCED);
     remove_path("ck1");
     assert_int_equal(freeze(fixture, view), 0);
-    assert_int_equal(done(fixture, replica_view_settle(view, 2, &missing, 1000, NULL, &fixture->log)), 0);
+    assert_int_equal(done(fixture, replica_view_settle(view, 2, &missing, 1000, NULL, 0, &fixture->log)), 0);
 
     cut_power();
     expect("ck1=ck1 ");

@@ -113,7 +113,7 @@ static bool commit_for(enum replica_commit_cause cause)
         snprintf(text, sizeof text, "save %d", (int)draft);
         const struct replica_entry entry = support_file(text);
         assert_int_equal(done(test.fixture, replica_view_settle(test.view, draft, &entry.blob, entry.size,
-                                                                NULL, &test.fixture->log)),
+                                                                NULL, 0, &test.fixture->log)),
                          0);
     }
 
@@ -560,8 +560,8 @@ static void a_file_stays_abandoned_if_its_explicit_commit_fails(void **state)
     begin_rewrite("run/model");
     set_mark("run/model", REPLICA_VIEW_MARK_ABANDONED);
     assert_int_equal(freeze(*state, test.view), 0);
-    assert_int_equal(done(*state, replica_view_settle(test.view, 1, &settled.blob, settled.size, NULL, log)),
-                     0);
+    assert_int_equal(
+        done(*state, replica_view_settle(test.view, 1, &settled.blob, settled.size, NULL, 0, log)), 0);
     assert_int_equal(done(*state, replica_view_commit_thaw(test.view, log)), 0);
 
     assert_int_equal(state_of("run/model"), REPLICA_VIEW_FILE_ABANDONED);

@@ -88,6 +88,7 @@ void quorum_writer_free(struct commit *commit)
     replica_buffer_close(&commit->origin_contents);
     replica_buffer_close(&commit->conditions);
     replica_buffer_close(&commit->later_conditions);
+    replica_view_reconcile_destroy(&commit->reconcile.work);
     quorum_writer_store_forget(commit);
     replica_buffer_close(&commit->upload.supplied);
     free(commit->upload.failure);
@@ -163,6 +164,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     assert(commit->again);
     quorum_writer_upload_end(quorum, commit);
     quorum_writer_given_end(commit, update);
+    quorum_writer_reconcile_end(commit, update);
     if (commit->has_leftovers || commit->has_abandoned)
         replica_buffer_clear(&commit->conditions);
     if (commit->callers_n == 0) {
@@ -186,7 +188,7 @@ static int next_commit(struct gossip_quorum *quorum, struct commit *commit,
     commit->draft = commit->settled = 0;
     commit->op_count = commit->byte_count = 0;
     commit->ops_content.length = 0;
-    commit->listed = false;
+    commit->has_view_ops = commit->listed = false;
     commit->lacking_n = 0;
     commit->sequence = (struct commit_sequence){.doublings = 0};
     replica_vector_clear(&commit->deps);
@@ -299,6 +301,7 @@ static int begin_commit(struct gossip_quorum *quorum, struct commit *commit,
 
     const enum replica_commit_cause cause = find_cause(commit);
     commit->is_background = replica_commit_is_background(cause);
+    commit->is_requested = cause == REPLICA_COMMIT_REQUESTED;
     if (event->ops != NULL)
         rv = quorum_writer_given_freeze(quorum, commit, view, &id, event->ops, update);
     else

@@ -1,6 +1,7 @@
 /* A commit as its writer drives it, and what the writer's parts share. quorum_writer.c draws the phases, and
  * routes to:
  *   quorum_writer_build.c     drafts become contents, the overlay an op list, both a proposal
+ *   quorum_writer_reconcile.c the op list is reconciled with other writers' commits
  *   quorum_writer_given.c     op lists that the caller supplies
  *   quorum_writer_store.c     a long op list becomes a content
  *   quorum_writer_upload.c    new data goes to the volume's bucket
@@ -16,6 +17,7 @@
 #define GOSSIP_SRC_QUORUM_WRITER_H
 
 #include "replica/rewind.h"
+#include "replica/view_reconcile.h"
 #include "volume/quorum/quorum_wire.h"
 
 #define CALLERS_MAX 256 /* callers waiting for one view's commit */
@@ -106,6 +108,23 @@ struct commit_sequence {
     uint64_t delayed_since_ms, delayed_until_ms;
 };
 
+/* What a commit remembers of its reconciliation. */
+struct commit_reconcile {
+    struct replica_reconciliation *work; /* NULL until it begins */
+    enum replica_reconcile_policy policy;
+    bool is_done;
+    uint64_t began_ms;                /* by the wall clock */
+    uint64_t seen_ms;                 /* the time of the last commit that the replica had applied then */
+    uint64_t seen_hlc;                /* the highest stamp that it had applied; 0: unknown */
+    struct replica_content_id wanted; /* It is being fetched for an append; length 0: none. */
+    uint64_t arrived;                 /* bytes of it */
+    bool has_conditions;              /* It has added some … */
+    size_t given_size;                /* … to so many bytes of the callers' conditions. */
+    /* These two outlast a repetition. */
+    bool is_wary; /* Saves need conditions too. */
+    unsigned repeats;
+};
+
 /* One view's commit in flight. */
 struct commit_marking {
     size_t offset;             /* of the next op in the commit's list */
@@ -125,6 +144,7 @@ struct commit {
     /* replica/condition.h; of this commit, and of the next one. More may be added until the proposal is made. */
     struct replica_buffer conditions, later_conditions;
     bool is_background;           /* None of its callers has requested it. */
+    bool is_requested;            /* One of them has asked for all changes, whatever they replace. */
     uint64_t leftover_generation; /* Not 0: it is the automatic commit of the leftovers up to this one. */
     bool has_leftovers;           /* They are the only reason for `conditions`. */
     bool has_abandoned;           /* Abandoned files are the only reason for `conditions`. */
@@ -145,7 +165,9 @@ struct commit {
     uint64_t draft, settled;        /* SETTLING: the one being settled, 0: none; the last one before */
     struct replica_buffer position; /* BUILDING */
     struct replica_buffer ops;
-    struct replica_rewind_completion completion; /* BUILDING: begins when the view has listed all its ops */
+    bool has_view_ops;                           /* BUILDING: the view has listed all its ops */
+    struct commit_reconcile reconcile;           /* BUILDING: follows that */
+    struct replica_rewind_completion completion; /* BUILDING: follows the reconciliation */
     struct commit_marking marking;               /* BUILDING: follows the completion */
     bool listed;                                 /* ops has all */
     bool is_given;                               /* The caller supplied the ops. */
@@ -203,6 +225,22 @@ int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, str
 /* Continues the upload, and proposes the commit once that has ended. */
 int quorum_writer_build_upload(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
                                const struct gossip_quorum_event *event, struct gossip_update *update);
+
+/* quorum_writer_reconcile.c. Returns AGAIN until the list is reconciled, and BUSY if the commit waits for data or has ended. */
+int quorum_writer_reconcile(struct gossip_quorum *quorum, struct commit *commit, struct replica_view *view,
+                            struct gossip_update *update);
+/* The commit is about to be proposed. Errors: TOOBIG, NOMEM. */
+int quorum_writer_reconcile_add_conditions(const struct gossip_quorum *quorum, struct commit *commit);
+/* A majority is ready. Whether the commit has to be repeated with conditions. */
+bool quorum_writer_reconcile_is_late(const struct gossip_quorum *quorum, const struct commit *commit);
+/* The sequencer has refused the commit, and this node has the rival. Whether a repetition can succeed. */
+bool quorum_writer_reconcile_may_repeat(const struct commit *commit);
+int quorum_writer_reconcile_repeat(struct gossip_quorum *quorum, struct commit *commit,
+                                   struct gossip_update *update);
+/* Whether the commit needs that content for a merged file. */
+bool quorum_writer_reconcile_refers(const struct commit *commit, const struct replica_content_id *content);
+/* The commit has ended. */
+void quorum_writer_reconcile_end(struct commit *commit, struct gossip_update *update);
 
 /* quorum_writer_resume.c */
 /* Drives a commit that has its proposal and was stamped earlier, or elsewhere. Errors: CORRUPT, NOMEM. */

@@ -112,7 +112,8 @@ int quorum_writer_build_settled(struct gossip_quorum *quorum, const struct gossi
         describe_unsettled(view, event, code, advice, reason);
         return quorum_writer_end_fail(quorum, commit, code, reason, update);
     }
-    rv = replica_view_settle(view, event->draft, &event->blob, event->size, event->mtime_ns, &update->log);
+    rv = replica_view_settle(view, event->draft, &event->blob, event->size, event->mtime_ns,
+                             event->written_ms, &update->log);
     if (rv == 0 && event->blob.kind == REPLICA_BLOB_CONTENT)
         rv = quorum_writer_upload_note_written(quorum, commit, &event->blob.content);
     return rv != 0 ? rv : end_draft(commit, update);
@@ -289,9 +290,13 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
     int rv = 0;
-    if (commit->completion.offset == 0 && commit->marking.offset == 0)
+    if (!commit->has_view_ops) {
         rv = list_piece(commit, view);
+        commit->has_view_ops = rv == 0;
+    }
     update->reads += BUILD_OPS_MAX / 2;
+    if (rv == 0)
+        rv = quorum_writer_reconcile(quorum, commit, view, update);
     if (rv == 0 && attached != NULL && commit->op_count > 0 && commit->marking.offset == 0)
         rv = replica_rewind_complete_ops(attached->volume, &commit->completion, &commit->ops,
                                          &commit->op_count);
@@ -305,7 +310,8 @@ static int list_changes(struct gossip_quorum *quorum, struct commit *commit, str
         rv = quorum_writer_end_fail(quorum, commit, REPLICA_E_TOOBIG, GOSSIP_COMMIT_TOO_LARGE, update);
     else if (is_too_long)
         rv = begin_parts(quorum, commit, view, update);
-    else if (rv == 0 && commit->op_count == 0)
+    /* If all ops have yielded, the view still shows them, and needs a commit on which its next changes can build. */
+    else if (rv == 0 && commit->op_count == 0 && !commit->reconcile.is_done)
         rv = end_empty(quorum, commit, view, update);
     else
         commit->listed = rv == 0;
@@ -353,6 +359,8 @@ static int start_preparing(struct gossip_quorum *quorum, struct commit *commit, 
     }
     if (rv == 0)
         rv = quorum_writer_leftover_add_condition(commit, view);
+    if (rv == 0)
+        rv = quorum_writer_reconcile_add_conditions(quorum, commit);
     if (rv == REPLICA_E_TOOBIG)
         return quorum_writer_end_fail(quorum, commit, rv, "the commit has too many conditions", update);
     if (rv == 0)
@@ -383,7 +391,7 @@ int quorum_writer_build(struct gossip_quorum *quorum, struct commit *commit, str
     if (rv == REPLICA_E_AGAIN)
         update->again = true;
     if (rv != 0)
-        return rv == REPLICA_E_AGAIN ? 0 : rv;
+        return rv == REPLICA_E_AGAIN || rv == REPLICA_E_BUSY ? 0 : rv;
 
     /* An upload rewrites the op list. If the volume gets its bucket while the list is being stored, it is too
      * late for that, and the voters fetch the data. */

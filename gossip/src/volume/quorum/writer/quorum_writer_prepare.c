@@ -254,6 +254,8 @@ static int weigh_answers(struct gossip_quorum *quorum, struct commit *commit,
         quorum_writer_sequence_watch(quorum, commit, update); /* The first seat is the sequencer's. */
         return 0;
     }
+    if (commit->sequence.has_majority && quorum_writer_reconcile_is_late(quorum, commit))
+        return quorum_writer_reconcile_repeat(quorum, commit, update);
     if (commit->sequence.has_majority || (REPLICA_MUTANT(MINT_BY_MINORITY) && ready > 0))
         return quorum_writer_mint(quorum, commit, configuration, event, update);
     refusing = collect_codes(commit, true, &code);

@@ -14,7 +14,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
-#include "replica/view_leftover.h"
+#include "replica/view_intent.h"
 #include "replica/view_removals.h"
 
 #include <assert.h>
@@ -118,7 +118,7 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
     else if (rv == 0 && edit->file != NULL && !(edit->info.flags & O_APPEND))
         replica_view_removals_release(view, log); /* Nobody will write to it, so it is finished. */
     if (rv == 0 && (edit->info.flags & O_APPEND))
-        rv = replica_view_leftover_note_append(view, path, log);
+        rv = replica_view_intent_note_append(view, path, true /* is_created */, log);
     if (rv == 0 && edit->file != NULL)
         node_file_named(edit->file, view);
     return rv;

@@ -156,6 +156,7 @@ void mount_write_on_write(fuse_req_t req, fuse_ino_t number, const char *data, s
                                   .done = written,
                                   .keep = UINT64_MAX,
                                   .data = data,
+                                  .appends = info->flags & O_APPEND && !info->writepage,
                                   .is_writeback = info->writepage,
                                   .n = n,
                                   .offset = (uint64_t)offset,

@@ -22,6 +22,7 @@
 #include "fs/mount/snapshot/shown.h"
 
 #include "replica/error.h"
+#include "replica/view_intent.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -206,10 +207,13 @@ static int mark_present_draft(void *context, struct replica_view *view, struct r
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
 
-    if (mount_lookup_locate(change->mount, change->inode, NULL, text, &path) == 0)
-        return mark_draft(change, view, path, log);
-    change->needs_mark = false;
-    return 0;
+    if (mount_lookup_locate(change->mount, change->inode, NULL, text, &path) != 0) {
+        change->needs_mark = false;
+        return 0;
+    }
+
+    const int rv = replica_view_intent_note_save(view, path, log);
+    return rv != 0 ? rv : mark_draft(change, view, path, log);
 }
 
 static void on_marked(void *context, int code, const uint8_t *result, size_t n, bool final)
@@ -257,6 +261,7 @@ static void ask(struct mount_change *change)
                                               .keep = change->keep,
                                               .offset = change->offset,
                                               .n = change->n,
+                                              .appends = change->appends,
                                               .timeout_ms = mounts_read_timeout_ms(change->mount),
                                               .done = on_begun,
                                               .is_abandoned = is_interrupted,

@@ -28,6 +28,7 @@ struct mount_change {
     enum replica_write_kind kind; /* what a shared mount records; 0: nothing */
     uint64_t seen, old_size;      /* of a truncation there: its snapshot, and a size that the file has had */
     struct fuse_file_info info;   /* of an open with O_TRUNC; of ftruncate(2), only the handle */
+    bool appends;                 /* O_APPEND */
     bool is_writeback;            /* of a mapping: no program waits for the result */
     bool is_moved;                /* An append has landed at another offset than the kernel had expected. */
     bool is_direct;               /* It has bypassed the pages: the kernel names the lock owner only then. */

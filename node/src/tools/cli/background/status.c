@@ -16,6 +16,7 @@
 #include "tools/cli/background/summary.h"
 #include "tools/cli/background/survival.h"
 #include "tools/cli/background/tokens.h"
+#include "tools/cli/mount/notes.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -123,27 +124,30 @@ static void print_screen(struct cli *cli, const struct background_state *state,
         printf(ROW "%s\n", "log", log);
 }
 
-static void print_for_scripts(const struct cli *cli, struct background_summary *summary, const char *log)
+static void print_for_scripts(struct cli *cli, struct background_summary *summary, const char *log)
 {
     const struct cli_value *info = summary->info;
+    struct cli_value *conflicts = cli_notes_fetch_conflicts(cli);
     char *problems[BACKGROUND_SUMMARY_LINES];
     size_t n = 0;
 
     for (; n < summary->problems.n && n < BACKGROUND_SUMMARY_LINES; n++)
         problems[n] = summary->problems.lines[n];
 
-    cli_print_json(
-        cli,
-        FIELDS(field_bool("working", n == 0), field_texts("problems", problems, n),
-               cli_value_pick(info, "name"), cli_value_pick(info, "version"), cli_value_pick(info, "pid"),
-               cli_value_pick(info, "endpoint"), cli_value_pick(info, "data"),
-               field_text("socket", cli->remora->path), field_text("log", log),
-               cli_value_pick(summary->cluster, "members"), cli_value_pick(summary->mounts, "mounts"),
-               cli_value_pick(summary->losses, "losses"), field_uint("stale_tokens", summary->stale_tokens.n),
-               field_uint("uncommitted", summary->uncommitted),
-               field_uint("local_volumes", summary->local_volumes),
-               field_uint("bucket_volumes", summary->bucket_volumes),
-               field_or_nil(summary->weakest != NULL, field_uint("survives", summary->failures))));
+    cli_print_json(cli,
+                   FIELDS(field_bool("working", n == 0), field_texts("problems", problems, n),
+                          cli_value_pick(info, "name"), cli_value_pick(info, "version"),
+                          cli_value_pick(info, "pid"), cli_value_pick(info, "endpoint"),
+                          cli_value_pick(info, "data"), field_text("socket", cli->remora->path),
+                          field_text("log", log), cli_value_pick(summary->cluster, "members"),
+                          cli_value_pick(summary->mounts, "mounts"),
+                          cli_value_pick(summary->losses, "losses"), cli_value_pick(conflicts, "conflicts"),
+                          field_uint("stale_tokens", summary->stale_tokens.n),
+                          field_uint("uncommitted", summary->uncommitted),
+                          field_uint("local_volumes", summary->local_volumes),
+                          field_uint("bucket_volumes", summary->bucket_volumes),
+                          field_or_nil(summary->weakest != NULL, field_uint("survives", summary->failures))));
+    cli_value_destroy(&conflicts);
 }
 
 static int explain_absence(const char *socket, pid_t background, const char *log)

@@ -1,0 +1,204 @@
+#include "view/view_intent.h"
+
+#include "replica/error.h"
+#include "replica/journal.h"
+#include "replica/mutant.h"
+#include "view/view_unfinished.h"
+
+#include <assert.h>
+
+/* The time of a write that is older than any other. */
+#define LONG_AGO_MS 1
+
+/* A rename puts a tombstone with the entry that has moved, or stages it. A directory's tombstone always has an entry, but
+ * no data that could be lost. */
+static bool is_moved_away(const struct replica_view *view, const struct view_intent_change *change,
+                          const struct view_record *record)
+{
+    if (record->generation == view->generations.stage)
+        return true;
+    return change->entry != NULL && change->entry->kind != REPLICA_KIND_DIRECTORY;
+}
+
+/* Whether the record changes what is at its target, rather than replacing it. */
+static bool is_edit(const struct replica_view *view, const struct view_intent_change *change,
+                    const struct view_record *record)
+{
+    if (!change->has_existed || change->is_arrival)
+        return false;
+    if (record->tombstone)
+        return is_moved_away(view, change, record);
+
+    /* A link is only put over a name of the same file. */
+    return change->continues || record->entry.kind == REPLICA_KIND_DIRECTORY ||
+           record->entry.kind == REPLICA_KIND_LINK;
+}
+
+void view_intent_set(struct replica_view *view, const struct view_intent_change *change,
+                     struct view_record *record)
+{
+    const struct view_record *beneath = change->beneath;
+    const bool is_over_dirty = beneath != NULL && beneath->generation >= view->generations.dirty_low;
+    struct entry_intent *intent = &record->trace.intent;
+
+    if (change->name->target == REPLICA_TARGET_PATH && replica_journal_owner_size(change->name->path) > 0)
+        view->may_have_journals = true;
+
+    *intent = (struct entry_intent){.kind = ENTRY_SAVE, .written_ms = view->views->wall_ms, .is_own = true};
+    intent->follows_commit = is_over_dirty ? beneath->trace.intent.follows_commit : beneath != NULL;
+
+    /* The first hard link moves a file's data into a new object, and writes none. */
+    if (change->is_arrival && change->name->target == REPLICA_TARGET_OBJECT) {
+        intent->written_ms = LONG_AGO_MS;
+        intent->is_own = beneath != NULL && beneath->trace.intent.is_own;
+    }
+    if (!is_edit(view, change, record))
+        return;
+
+    /* An edit of an uncommitted change is part of that change. */
+    if (is_over_dirty) {
+        *intent = beneath->trace.intent;
+        return;
+    }
+
+    intent->kind = ENTRY_EDIT;
+    intent->is_own = beneath != NULL && beneath->trace.intent.is_own;
+}
+
+/* Notes */
+
+typedef void (*note_fn)(const struct replica_view *view, struct view_record *record);
+
+static int note_target(struct replica_view *view, const struct replica_target_name *name, note_fn note,
+                       struct replica_kv_batch *log)
+{
+    struct view_record record = {0};
+
+    int rv = view_record_find(view, name, &record);
+    if (rv == 0 && !record.derived && record.generation >= view->generations.dirty_low) {
+        note(view, &record);
+        rv = view_record_write(view, name, &record, log);
+    }
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* A file with hard links has a record for its data, and one for the name through which it was written. */
+static int note_file(struct replica_view *view, struct replica_path path, note_fn note,
+                     struct replica_kv_batch *log)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+
+    int rv = view_unfinished_find_target(view, path, text, &name);
+    if (rv == 0)
+        rv = note_target(view, &name, note, log);
+    if (rv != 0 || name.target == REPLICA_TARGET_PATH)
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+
+    name = (struct replica_target_name){.target = REPLICA_TARGET_PATH};
+    rv = view_full_path(view, path, text, &name.path);
+    return rv != 0 ? rv : note_target(view, &name, note, log);
+}
+
+static void note_save(const struct replica_view *view, struct view_record *record)
+{
+    record->trace.intent.kind = ENTRY_SAVE;
+    record->trace.intent.written_ms = view->views->wall_ms;
+    record->trace.intent.is_own = true;
+}
+
+int replica_view_intent_note_save(struct replica_view *view, struct replica_path path,
+                                  struct replica_kv_batch *log)
+{
+    return note_file(view, path, note_save, log);
+}
+
+static void note_append(const struct replica_view *view, struct view_record *record)
+{
+    (void)view;
+    if (record->trace.intent.kind == ENTRY_EDIT)
+        record->trace.intent.kind = ENTRY_APPEND;
+}
+
+/* A file that takes the place of a removed one replaces that, however it is written. */
+static void note_created(const struct replica_view *view, struct view_record *record)
+{
+    (void)view;
+    record->trace.is_appended = true;
+    if (record->base_generation == 0 && replica_stamp_is_zero(&record->base))
+        record->trace.intent.kind = ENTRY_APPEND;
+}
+
+int replica_view_intent_note_append(struct replica_view *view, struct replica_path path, bool is_created,
+                                    struct replica_kv_batch *log)
+{
+    return note_file(view, path, is_created ? note_created : note_append, log);
+}
+
+/* Commits */
+
+/* A graft has no time, so its changes count as made when they are committed. */
+static struct entry_intent intent_of_graft(const struct replica_view *view, struct replica_path path,
+                                           bool is_removed)
+{
+    struct entry_intent intent = {.kind = ENTRY_SAVE, .follows_commit = true};
+
+    for (size_t i = 0; i < view->grafts_n && is_removed; i++) {
+        const struct view_graft *graft = view->grafts[i];
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_path moved = path;
+
+        /* A blind graft does not know which versions it has moved. */
+        if (view_record_is_frozen(view, graft->generation) && !view_snapshot_is_blind(view, graft) &&
+            view_graft_follow(graft, text, &moved) == 0)
+            intent.kind = ENTRY_EDIT;
+    }
+    return intent;
+}
+
+/* The record was written while the commit of an older one was in flight. That commit was thawed, and is part of this one. */
+static bool follows_thawed(const struct replica_view *view, const struct view_record *record)
+{
+    return record->base_generation >= view->frozen.low && record->base_generation < record->generation;
+}
+
+static void add_older(struct entry_intent *intent, const struct entry_intent *older, bool is_written)
+{
+    intent->follows_commit = older->follows_commit;
+    if (intent->kind == ENTRY_SAVE || older->kind == ENTRY_EDIT)
+        return;
+
+    intent->kind = older->kind;
+    if (!is_written)
+        intent->written_ms = older->written_ms;
+}
+
+int view_intent_of_commit(struct replica_view *view, const struct replica_target_name *name,
+                          struct entry_intent *ret_intent)
+{
+    struct view_record record = {0}, older = {0};
+    assert(view->info.commit != REPLICA_COMMIT_NONE);
+
+    int rv = view_record_find_at(view, name, view->frozen.high, &record);
+    *ret_intent = record.trace.intent;
+    if (rv == REPLICA_E_NOTFOUND || (rv == 0 && record.derived))
+        *ret_intent = intent_of_graft(view, name->path, rv != 0 || record.tombstone);
+
+    older.generation = record.generation;
+    older.base_generation = record.base_generation;
+    while (rv == 0 && !older.derived && follows_thawed(view, &older)) {
+        rv = view_record_find_at(view, name, older.base_generation, &older);
+        if (rv == 0)
+            add_older(ret_intent, &older.trace.intent,
+                      !record.tombstone && !map_apply_keeps_bytes(&record.entry, &older.entry));
+    }
+
+    if (REPLICA_MUTANT(CONFLICT_ALL_ARE_SAVES))
+        ret_intent->kind = ENTRY_SAVE;
+
+    view_record_close(&older);
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}

@@ -1,0 +1,404 @@
+/* Makes a new op list of the view's, op by op. All ops are compared with one state of the volume, which the view's snapshot keeps
+ * readable. */
+#include "view/view_reconcile.h"
+
+#include "replica/array.h"
+#include "replica/condition.h"
+#include "replica/error.h"
+#include "replica/mutant.h"
+#include "replica/number.h"
+#include "view/view_intent.h"
+#include "view/view_select.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+struct replica_reconciliation *replica_view_reconcile_new(const struct replica_volume *volume,
+                                                          enum replica_reconcile_policy policy,
+                                                          bool trusts_clock)
+{
+    const struct replica_volume_state *state = replica_volume_state(volume);
+    struct replica_reconciliation *reconciliation = calloc(1, sizeof *reconciliation);
+    if (reconciliation == NULL)
+        return NULL;
+
+    reconciliation->policy = policy;
+    reconciliation->trusts_clock = trusts_clock;
+    reconciliation->apply_seq = state->applied_seq;
+    reconciliation->result.applied = state->applied;
+    reconciliation->result.oldest_write_ms = UINT64_MAX;
+    return reconciliation;
+}
+
+void replica_view_reconcile_destroy(struct replica_reconciliation **reconciliation)
+{
+    struct replica_reconciliation *gone = *reconciliation;
+    if (gone == NULL)
+        return;
+
+    replica_lines_join_close(&gone->join);
+    replica_buffer_close(&gone->ops);
+    replica_buffer_close(&gone->copies);
+    replica_buffer_close(&gone->versions);
+    free(gone->result.joined);
+    free(gone->result.sources);
+    free(gone);
+    *reconciliation = NULL;
+}
+
+/* Appends */
+
+static int keep_content(struct replica_content_id **items, size_t *n, size_t *capacity,
+                        const struct replica_content_id *content)
+{
+    if (content->length == 0 || (*n > 0 && replica_content_id_equal(&(*items)[*n - 1], content)))
+        return 0;
+    if (replica_grow(items, *n, capacity, sizeof **items) != 0)
+        return REPLICA_E_NOMEM;
+
+    (*items)[(*n)++] = *content;
+    return 0;
+}
+
+/* Gives the entry their data, followed by our text. Errors: AGAIN, ABSENT, NOSPACE, and REFUSED (that is not possible). */
+static int join_appends(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                        struct replica_entry *entry)
+{
+    struct replica_reconcile_result *result = &reconciliation->result;
+    struct replica_lines_join *join = &reconciliation->join;
+    const struct replica_entry *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+    const struct replica_lines_parts parts = {
+        .head = theirs != NULL ? theirs->blob : (struct replica_blob){.kind = REPLICA_BLOB_INLINE},
+        .tail = sides->op.entry.blob,
+        .tail_offset = seen != NULL ? seen->size : 0};
+
+    if (reconciliation->has_given_up)
+        return REPLICA_E_REFUSED;
+
+    if (parts.head.kind == REPLICA_BLOB_CONTENT) {
+        result->missing = parts.head.content;
+        if (keep_content(&result->sources, &result->sources_n, &reconciliation->sources_capacity,
+                         &parts.head.content) != 0)
+            return REPLICA_E_NOMEM;
+    }
+
+    const int rv = replica_lines_join(join, reconciliation->step->contents, &parts);
+    if (keep_content(&result->joined, &result->joined_n, &reconciliation->joined_capacity,
+                     &join->blob.content) != 0)
+        return REPLICA_E_NOMEM;
+    if (rv != 0)
+        return rv;
+
+    entry->blob = join->blob;
+    entry->size = join->size;
+    if (theirs != NULL && theirs->mtime_ns > entry->mtime_ns)
+        entry->mtime_ns = theirs->mtime_ns;
+    return 0;
+}
+
+void replica_view_reconcile_give_up(struct replica_reconciliation *reconciliation)
+{
+    reconciliation->has_given_up = true;
+}
+
+/* Verdicts */
+
+/* Each attribute comes from the side that has changed it. If both have created the file, theirs was first. */
+static void merge_attributes(const struct view_sides *sides, struct replica_entry *entry)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+
+    if (theirs != NULL && theirs->kind == entry->kind)
+        view_merge_attributes(entry, seen != NULL ? seen : &sides->op.entry, theirs);
+}
+
+static struct replica_entry apply_attributes(const struct view_sides *sides)
+{
+    struct replica_entry ours = sides->op.entry, applied = sides->theirs.entry;
+
+    merge_attributes(sides, &ours);
+    applied.mode = ours.mode;
+    applied.uid = ours.uid;
+    applied.gid = ours.gid;
+    applied.xattrs = ours.xattrs;
+    applied.xattrs_size = ours.xattrs_size;
+    if (ours.mtime_ns != sides->seen.entry.mtime_ns)
+        applied.mtime_ns = ours.mtime_ns;
+    return applied;
+}
+
+static int make_copy(struct replica_reconciliation *reconciliation, const struct replica_op *op,
+                     bool is_in_place)
+{
+    struct view_copy_place place;
+
+    if (REPLICA_MUTANT(CONFLICT_WITHOUT_COPY))
+        return 0;
+
+    const int rv = view_copies_choose(reconciliation, op, is_in_place, &place);
+    return rv != 0 ? rv : view_copies_add(reconciliation, &place, op);
+}
+
+/* Sets the base so that the condition UNCHANGED holds exactly in the state that was compared. */
+static int set_base(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                    enum view_verdict verdict, struct replica_op *op)
+{
+    const struct replica_version *theirs = &sides->theirs;
+    const struct replica_stamp live = theirs->tombstone ? (struct replica_stamp){0} : theirs->stamp;
+    const struct replica_target_name name = view_name_of_op(op);
+
+    /* The commit has conditions of its own, which must not take a merged version for the one that the view shows. */
+    if (verdict == VIEW_STANDS && reconciliation->policy >= REPLICA_RECONCILE_MERGE) {
+        if (sides->is_diverged && !theirs->tombstone)
+            op->base = (struct replica_stamp){0};
+        return 0;
+    }
+
+    /* Directories never conflict, and the search for split ones needs their bases. */
+    const bool are_directories = !op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY &&
+                                 !theirs->tombstone && theirs->entry.kind == REPLICA_KIND_DIRECTORY;
+    if (sides->is_ahead || replica_stamp_compare(&op->base, &live) == 0 ||
+        (are_directories && verdict != VIEW_APPLIES))
+        return 0;
+
+    /* With its old base, the op makes their version a lost one. Beyond the limit of conditions it only stays in the history. */
+    if ((verdict == VIEW_WINS || verdict == VIEW_STANDS) && !theirs->tombstone) {
+        const int rv = view_sides_require(reconciliation, &name, theirs);
+        if (rv != REPLICA_E_TOOBIG)
+            return rv;
+    }
+
+    op->base = live;
+    return 0;
+}
+
+static void add_op(struct replica_reconciliation *reconciliation, struct replica_op *op, uint64_t written_ms)
+{
+    const uint64_t commit_ms = reconciliation->step->view->frozen.time_ms;
+
+    op->age_ms = commit_ms - replica_min(written_ms, commit_ms);
+    if (REPLICA_MUTANT(CONFLICT_BY_TIME_OF_COMMIT))
+        op->age_ms = 0;
+    replica_op_pack(&reconciliation->ops, op);
+
+    reconciliation->op_count++;
+    if (!op->tombstone && op->entry.kind == REPLICA_KIND_FILE)
+        reconciliation->byte_count += op->entry.size;
+}
+
+/* Changes the op's entry as the verdict says. A verdict that turns out to be impossible or needless is replaced. */
+static int merge_entry(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                       enum view_verdict *verdict, struct replica_op *op)
+{
+    if (*verdict == VIEW_FOLLOWS && sides->intent.kind != ENTRY_SAVE && !op->tombstone)
+        merge_attributes(sides, &op->entry);
+
+    if (*verdict == VIEW_APPLIES) {
+        op->entry = apply_attributes(sides);
+        if (replica_entry_equal(&op->entry, &sides->theirs.entry))
+            *verdict = VIEW_YIELDS;
+    }
+
+    if (*verdict != VIEW_JOINS)
+        return 0;
+
+    merge_attributes(sides, &op->entry);
+    const int rv = join_appends(reconciliation, sides, &op->entry);
+    if (rv != REPLICA_E_REFUSED)
+        return rv;
+
+    *verdict = VIEW_CONFLICTS;
+    return 0;
+}
+
+/* Errors: also those of join_appends, after which it can be repeated. */
+static int carry_out(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                     struct view_ruling ruling)
+{
+    struct replica_op op = sides->op;
+
+    int rv = merge_entry(reconciliation, sides, &ruling.verdict, &op);
+    if (rv != 0)
+        return rv;
+
+    const bool is_published = ruling.verdict < VIEW_YIELDS;
+    if (!op.tombstone && sides->is_unseen &&
+        (!is_published || !replica_entry_equal(&op.entry, &sides->op.entry)))
+        rv = view_diverged_note(reconciliation->step->view, &sides->op, reconciliation->step->log);
+    if (rv != 0 || ruling.verdict == VIEW_YIELDS)
+        return rv;
+    if (!is_published)
+        return make_copy(reconciliation, &sides->op, ruling.verdict == VIEW_CONFLICTS);
+
+    /* A change that writes no data must not make the earlier save of a third writer lose. */
+    uint64_t written_ms = sides->intent.written_ms;
+    if (!ruling.writes_data && !sides->theirs.tombstone)
+        written_ms = sides->theirs.written_ms;
+    else if (ruling.verdict == VIEW_FOLLOWS || ruling.verdict == VIEW_JOINS)
+        written_ms = replica_max(written_ms, sides->theirs.written_ms);
+
+    reconciliation->result.has_merged |= ruling.verdict == VIEW_APPLIES || ruling.verdict == VIEW_JOINS;
+    rv = set_base(reconciliation, sides, ruling.verdict, &op);
+    if (rv == 0)
+        add_op(reconciliation, &op, written_ms);
+    return rv;
+}
+
+/* The list */
+
+/* Most commits are explicit, and only save files. They cost no read of the map. */
+static bool needs_comparison(const struct replica_reconciliation *reconciliation,
+                             const struct view_sides *sides)
+{
+    const struct replica_view *view = reconciliation->step->view;
+
+    if (reconciliation->policy != REPLICA_RECONCILE_OVERRIDE || reconciliation->result.needs_conditions)
+        return true;
+    return sides->intent.kind != ENTRY_SAVE || view_database_may_have(view, &sides->op);
+}
+
+static int compare_op(struct replica_reconciliation *reconciliation, struct view_sides *sides)
+{
+    int rv = view_sides_find(reconciliation, sides);
+    if (rv != 0)
+        return rv;
+
+    struct view_ruling ruling = view_verdict_find(reconciliation, sides);
+    rv = view_database_rule(reconciliation, sides, &ruling);
+    if (rv != 0)
+        return rv;
+
+    if (ruling.needs_conditions && !REPLICA_MUTANT(CONFLICT_WITHOUT_CONDITIONS))
+        reconciliation->result.needs_conditions = true;
+    return carry_out(reconciliation, sides, ruling);
+}
+
+static int reconcile_op(struct replica_reconciliation *reconciliation, const struct replica_op *op)
+{
+    struct replica_view *view = reconciliation->step->view;
+    const struct replica_target_name name = view_name_of_op(op);
+    struct view_sides sides = {.op = *op};
+
+    int rv = view_intent_of_commit(view, &name, &sides.intent);
+    ++*reconciliation->step->reads;
+    if (rv != 0)
+        return rv;
+
+    /* A graft has no time, and neither has a record of an earlier release. */
+    if (sides.intent.written_ms == 0)
+        sides.intent.written_ms = view->frozen.time_ms;
+    reconciliation->result.oldest_write_ms =
+        replica_min(reconciliation->result.oldest_write_ms, sides.intent.written_ms);
+
+    if (needs_comparison(reconciliation, &sides)) {
+        rv = compare_op(reconciliation, &sides);
+    } else {
+        reconciliation->has_skipped = true;
+        add_op(reconciliation, &sides.op, sides.intent.written_ms);
+    }
+
+    view_sides_close(&sides);
+    return rv;
+}
+
+/* The conditions cover all ops, so those that were skipped have to be compared after all. */
+static void begin_again(struct replica_reconciliation *reconciliation)
+{
+    replica_buffer_clear(&reconciliation->ops);
+    replica_buffer_clear(&reconciliation->copies);
+    replica_buffer_clear(&reconciliation->versions);
+    reconciliation->offset = 0;
+    reconciliation->op_count = reconciliation->byte_count = 0;
+    reconciliation->has_skipped = false;
+}
+
+static int replace_list(struct replica_reconciliation *reconciliation)
+{
+    const struct replica_reconcile_step *step = reconciliation->step;
+
+    if (reconciliation->ops.failed || reconciliation->copies.failed)
+        return REPLICA_E_NOMEM;
+
+    const int rv =
+        replica_ops_insert(&reconciliation->copies, &reconciliation->ops, &reconciliation->op_count);
+    if (rv != 0)
+        return rv;
+
+    replica_buffer_close(step->ops);
+    replica_buffer_close(&reconciliation->copies);
+    *step->ops = reconciliation->ops;
+    *step->op_count = reconciliation->op_count;
+    *step->byte_count = reconciliation->byte_count;
+    reconciliation->ops = (struct replica_buffer){0};
+    return 0;
+}
+
+static int reconcile_some(struct replica_reconciliation *reconciliation)
+{
+    const struct replica_reconcile_step *step = reconciliation->step;
+
+    while (reconciliation->offset < step->ops->size) {
+        struct replica_pack_reader reader = {
+            .data = step->ops->data, .size = step->ops->size, .offset = reconciliation->offset};
+        struct replica_op op;
+
+        /* The voters refuse such a list, and the caller gets their reason. */
+        if (replica_op_read(&reader, &op) != 0)
+            return 0;
+
+        const int rv = reconcile_op(reconciliation, &op);
+        if (rv != 0)
+            return rv;
+
+        reconciliation->offset = reader.offset;
+        reconciliation->has_given_up = false;
+        replica_lines_join_close(&reconciliation->join);
+        if (reconciliation->has_skipped && reconciliation->result.needs_conditions)
+            begin_again(reconciliation);
+
+        if (*step->reads >= step->reads_max && reconciliation->offset < step->ops->size)
+            return REPLICA_E_AGAIN;
+    }
+    return replace_list(reconciliation);
+}
+
+int replica_view_reconcile(struct replica_reconciliation *reconciliation,
+                           const struct replica_reconcile_step *step)
+{
+    assert(step->view->info.commit == REPLICA_COMMIT_FROZEN);
+
+    reconciliation->step = step;
+    const int rv = reconcile_some(reconciliation);
+    reconciliation->step = NULL;
+    return rv;
+}
+
+const struct replica_reconcile_result *
+replica_view_reconcile_result(const struct replica_reconciliation *reconciliation)
+{
+    return &reconciliation->result;
+}
+
+int replica_view_reconcile_add_conditions(const struct replica_reconciliation *reconciliation,
+                                          struct replica_buffer *conditions)
+{
+    const struct replica_condition unchanged = {.kind = REPLICA_CONDITION_UNCHANGED};
+    const struct replica_condition unremoved = {.kind = REPLICA_CONDITION_UNREMOVED,
+                                                .stamp.hlc = reconciliation->removed_hlc};
+    const struct replica_buffer *versions = &reconciliation->versions;
+    assert(!reconciliation->has_skipped);
+
+    if (conditions->size + versions->size > REPLICA_CONDITIONS_SIZE_MAX)
+        return REPLICA_E_TOOBIG;
+
+    int rv = versions->size > 0 ? replica_buffer_append(conditions, versions->data, versions->size) : 0;
+    if (rv == 0)
+        rv = replica_condition_add(conditions, &unchanged);
+
+    /* An explicit commit creates its new files in any case. */
+    if (rv == 0 && reconciliation->policy == REPLICA_RECONCILE_BY_TIME)
+        rv = replica_condition_add(conditions, &unremoved);
+    return rv;
+}

@@ -1,0 +1,124 @@
+/* What the parts of a reconciliation share:
+ *
+ *   view_reconcile.c   walks the op list, and carries the verdicts out
+ *   view_sides.c       finds the three versions of a target
+ *   view_verdict.c     the rules
+ *   view_database.c    the rule for a database and its journals
+ *   view_copies.c      lost+found-…
+ *   view_diverged.c    what the view shows where its commit has something else */
+#ifndef REPLICA_SRC_VIEW_RECONCILE_H
+#define REPLICA_SRC_VIEW_RECONCILE_H
+
+#include "replica/lines.h"
+#include "replica/view_reconcile.h"
+#include "view/view.h"
+
+struct replica_reconciliation {
+    enum replica_reconcile_policy policy;
+    bool trusts_clock;
+    uint64_t apply_seq; /* of result.applied */
+    struct replica_reconcile_result result;
+    size_t joined_capacity, sources_capacity;
+    const struct replica_reconcile_step *step; /* during a call */
+
+    size_t offset;    /* of the next op in the view's list */
+    bool has_skipped; /* An op was not compared, since an explicit commit without conditions wins anyway. */
+    struct replica_buffer ops;    /* the new list so far */
+    struct replica_buffer copies; /* its ops for lost+found-…, unsorted */
+    uint64_t op_count, byte_count;
+
+    struct replica_buffer versions; /* conditions on single targets */
+    uint64_t removed_hlc;           /* of the newest removal that was seen */
+
+    struct replica_lines_join join; /* for the op at `offset` */
+    bool has_given_up;
+};
+
+/* The versions of one target. A version that does not exist is a tombstone. */
+struct view_sides {
+    struct replica_op op; /* ours */
+    struct entry_intent intent;
+    struct replica_version seen;   /* what the view showed before its change; of kind 0 if that has expired */
+    struct replica_version theirs; /* what the volume has */
+    bool is_diverged; /* The base is a commit of this view, but `seen` is not what that has published. */
+    bool is_unseen;   /* Another writer has changed the target. */
+    bool is_ahead;    /* The base is a version that this node has yet to apply. */
+};
+
+static inline struct replica_target_name view_name_of_op(const struct replica_op *op)
+{
+    return (struct replica_target_name){.target = op->target, .path = op->path, .object = op->object};
+}
+
+/* view_sides.c */
+
+/* Reads the volume's version of a target. */
+int view_sides_read_theirs(struct replica_reconciliation *reconciliation,
+                           const struct replica_target_name *name, struct replica_version *ret_version);
+/* Completes sides that have their op and their intent. The caller closes them also after an error. */
+int view_sides_find(struct replica_reconciliation *reconciliation, struct view_sides *sides);
+void view_sides_close(struct view_sides *sides);
+/* Whether two entries differ at most in their attributes. NULL stands for none. */
+bool view_sides_have_same_data(const struct replica_entry *a, const struct replica_entry *b);
+/* NULL for a tombstone. */
+const struct replica_entry *view_sides_entry(const struct replica_version *version);
+const struct replica_entry *view_sides_ours(const struct view_sides *sides);
+/* The content id that a file's data has or would have. */
+struct replica_content_id view_sides_data_id(const struct replica_entry *file);
+/* Makes the commit depend on the volume's version of a target. Errors: TOOBIG (it has too many such conditions), NOMEM. */
+int view_sides_require(struct replica_reconciliation *reconciliation, const struct replica_target_name *name,
+                       const struct replica_version *theirs);
+
+/* view_verdict.c */
+
+enum view_verdict {
+    VIEW_STANDS,   /* The op is committed as it is. */
+    VIEW_WINS,     /* The same, and the version that it replaces is reported as lost. */
+    VIEW_FOLLOWS,  /* The other writer has changed no data, so the op builds on their version. */
+    VIEW_APPLIES,  /* Their data gets our attributes. */
+    VIEW_JOINS,    /* Their data gets our text. */
+    VIEW_YIELDS,   /* The op has nothing to keep, and is dropped. */
+    VIEW_LOSES,    /* It is an earlier save, and gets a copy. */
+    VIEW_CONFLICTS /* It depends on data that has changed, and gets a copy. */
+};
+
+struct view_ruling {
+    enum view_verdict verdict;
+    bool needs_conditions;
+    bool writes_data; /* Otherwise the version keeps the time of the write that it has its data from. */
+};
+
+struct view_ruling view_verdict_find(const struct replica_reconciliation *reconciliation,
+                                     const struct view_sides *sides);
+
+/* view_database.c */
+
+/* Whether the op may be that of a database or a journal. This reads nothing. */
+bool view_database_may_have(const struct replica_view *view, const struct replica_op *op);
+/* Replaces the ruling if it is. A database that conflicts gets its copies here, and its ops yield. */
+int view_database_rule(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                       struct view_ruling *ruling);
+
+/* view_copies.c */
+
+/* A place in lost+found-… */
+struct view_copy_place {
+    struct replica_view_aside_name directory;
+    uint32_t uid, gid; /* of the directories */
+};
+/* Chooses the place for the copy of a file, and remembers it for reports. */
+int view_copies_choose(struct replica_reconciliation *reconciliation, const struct replica_op *file,
+                       bool is_in_place, struct view_copy_place *ret_place);
+/* Adds the ops that make the copy what the op would have made its target. */
+int view_copies_add(struct replica_reconciliation *reconciliation, const struct view_copy_place *place,
+                    const struct replica_op *op);
+
+/* view_diverged.c */
+
+/* The frozen commit does not give the op's target that entry, which the view shows. */
+int view_diverged_note(struct replica_view *view, const struct replica_op *op, struct replica_kv_batch *log);
+/* Finds that entry for the commit on which the op is based. Its data is a content id. Errors: NOTFOUND. */
+int view_diverged_find(const struct replica_view *view, const struct replica_op *op,
+                       struct replica_version *ret_seen);
+
+#endif

@@ -1,0 +1,164 @@
+/* The rules of replica/view_reconcile.h, for one op. The aim of each is a result that a local disk would give for some order of the
+ * two writers' calls. Where there is none, the volume keeps both versions. */
+#include "view/view_reconcile.h"
+
+#include "replica/hlc.h"
+#include "replica/mutant.h"
+#include "replica/number.h"
+
+#include <assert.h>
+
+/* What this view has done to the target. */
+enum deed {
+    DEED_SAVE, /* or a removal */
+    DEED_NAME, /* It has renamed the file away, or has repeated one of its hard links. */
+    DEED_ATTRIBUTES,
+    DEED_APPEND,
+    DEED_IN_PLACE,
+};
+
+/* O_APPEND only describes the first write to a draft, so the data has to confirm it. */
+static enum deed find_append(const struct replica_reconciliation *reconciliation,
+                             const struct view_sides *sides)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen);
+    struct replica_content_id before = {.length = 0};
+
+    if (seen != NULL && seen->kind != REPLICA_KIND_FILE)
+        return DEED_IN_PLACE;
+    if (seen != NULL)
+        before = view_sides_data_id(seen);
+
+    /* logrotate has emptied it. */
+    if (sides->op.entry.size < before.length)
+        return DEED_SAVE;
+
+    switch (replica_lines_classify(reconciliation->step->contents, &sides->op.entry, &before,
+                                   reconciliation->step->reads)) {
+    case REPLICA_LINES_TEXT:
+        return DEED_APPEND;
+    case REPLICA_LINES_BINARY: /* Merging two resumed downloads would corrupt them. */
+        return DEED_SAVE;
+    default:
+        return seen == NULL ? DEED_SAVE : DEED_IN_PLACE;
+    }
+}
+
+static enum deed find_deed(const struct replica_reconciliation *reconciliation,
+                           const struct view_sides *sides)
+{
+    const struct replica_entry *ours = view_sides_ours(sides);
+
+    if (sides->intent.kind == ENTRY_SAVE)
+        return DEED_SAVE;
+    if (ours == NULL || ours->kind == REPLICA_KIND_LINK)
+        return DEED_NAME;
+    if (ours->kind != REPLICA_KIND_FILE || view_sides_have_same_data(ours, view_sides_entry(&sides->seen)))
+        return DEED_ATTRIBUTES;
+
+    /* Reading the data can wait until there is a rival. */
+    if (sides->intent.kind == ENTRY_APPEND)
+        return sides->is_unseen ? find_append(reconciliation, sides) : DEED_APPEND;
+
+    /* A save can go on over many commits, as that of a log which was opened with "w". */
+    return sides->intent.is_own ? DEED_SAVE : DEED_IN_PLACE;
+}
+
+/* No write is later than its commit, whose stamp a single fast clock cannot raise. */
+static bool is_earlier(const struct replica_reconciliation *reconciliation, const struct view_sides *sides)
+{
+    const uint64_t theirs_ms =
+        replica_min(sides->theirs.written_ms, replica_hlc_to_ms(sides->theirs.stamp.hlc));
+
+    /* If the clocks are in doubt, the order of the commits decides. */
+    if (!reconciliation->trusts_clock || theirs_ms > reconciliation->step->wall_ms)
+        return false;
+    return sides->intent.written_ms < theirs_ms && !REPLICA_MUTANT(CONFLICT_LAST_COMMIT_WINS);
+}
+
+/* They may also have saved the same data again, which is a write. Only the mtime shows that. */
+static bool have_changed_only_attributes(const struct view_sides *sides)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+
+    if (seen == NULL || !view_sides_have_same_data(seen, theirs) || theirs->kind == REPLICA_KIND_LINK)
+        return false;
+    return theirs->kind == REPLICA_KIND_DIRECTORY || theirs->mtime_ns == seen->mtime_ns;
+}
+
+static enum view_verdict judge_save(const struct replica_reconciliation *reconciliation,
+                                    const struct view_sides *sides)
+{
+    const struct replica_entry *ours = view_sides_ours(sides), *theirs = view_sides_entry(&sides->theirs);
+
+    if (ours == NULL && theirs == NULL)
+        return VIEW_YIELDS;
+    if (view_sides_have_same_data(ours, theirs) || have_changed_only_attributes(sides))
+        return VIEW_FOLLOWS;
+    if (reconciliation->policy == REPLICA_RECONCILE_OVERRIDE || !is_earlier(reconciliation, sides))
+        return VIEW_WINS;
+
+    /* A directory comes back by itself with any file that is committed below it. */
+    return ours == NULL || ours->kind == REPLICA_KIND_DIRECTORY ? VIEW_YIELDS : VIEW_LOSES;
+}
+
+static enum view_verdict judge_unseen(const struct replica_reconciliation *reconciliation,
+                                      const struct view_sides *sides, enum deed deed)
+{
+    const struct replica_entry *ours = view_sides_ours(sides), *theirs = view_sides_entry(&sides->theirs);
+    const bool has_data_changed = !view_sides_have_same_data(view_sides_entry(&sides->seen), theirs);
+
+    switch (deed) {
+    case DEED_SAVE:
+        return judge_save(reconciliation, sides);
+    case DEED_NAME:
+        return has_data_changed ? VIEW_YIELDS : VIEW_FOLLOWS;
+    case DEED_ATTRIBUTES:
+        /* An op for their hard link would make the name a file of its own. */
+        if (theirs == NULL || theirs->kind != ours->kind || !replica_id_is_zero(&sides->theirs.object))
+            return VIEW_YIELDS;
+        return VIEW_APPLIES;
+    case DEED_APPEND:
+        if (!has_data_changed)
+            return VIEW_FOLLOWS;
+
+        /* A removed path begins again with our text, but a removed object has no name for that. */
+        if (theirs == NULL)
+            return sides->op.target == REPLICA_TARGET_PATH ? VIEW_JOINS : VIEW_CONFLICTS;
+        return theirs->kind == REPLICA_KIND_FILE ? VIEW_JOINS : VIEW_CONFLICTS;
+    case DEED_IN_PLACE:
+        break;
+    }
+    return has_data_changed && !view_sides_have_same_data(ours, theirs) ? VIEW_CONFLICTS : VIEW_FOLLOWS;
+}
+
+/* The commit's own conditions refuse whatever is not merged. */
+static bool is_left_to_conditions(enum replica_reconcile_policy policy, enum deed deed,
+                                  enum view_verdict verdict)
+{
+    if (policy == REPLICA_RECONCILE_MERGE)
+        return (deed != DEED_ATTRIBUTES && deed != DEED_APPEND) || verdict == VIEW_CONFLICTS;
+    return policy == REPLICA_RECONCILE_STRICT;
+}
+
+struct view_ruling view_verdict_find(const struct replica_reconciliation *reconciliation,
+                                     const struct view_sides *sides)
+{
+    const enum deed deed = find_deed(reconciliation, sides);
+    struct view_ruling ruling = {.verdict = VIEW_STANDS,
+                                 .writes_data = deed != DEED_NAME && deed != DEED_ATTRIBUTES,
+                                 /* A directory has no data that its attributes could revert. */
+                                 .needs_conditions =
+                                     deed != DEED_SAVE && sides->op.entry.kind != REPLICA_KIND_DIRECTORY};
+
+    if (!sides->is_unseen)
+        return ruling;
+
+    const enum view_verdict verdict = judge_unseen(reconciliation, sides, deed);
+    if (!is_left_to_conditions(reconciliation->policy, deed, verdict))
+        ruling.verdict = verdict;
+
+    assert(ruling.verdict != VIEW_JOINS || ruling.needs_conditions);
+    return ruling;
+}

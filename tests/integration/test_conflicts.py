@@ -1,0 +1,180 @@
+"""Real programs in two mounts never replace each other's later work. test_world_conflict.c has the details of the rules."""
+import contextlib
+import glob
+import json
+import os
+import sqlite3
+import subprocess
+import unittest
+
+import remora
+from mounting import mounted, mounts
+from releases import PREVIOUS, needs_previous
+from shared_mounts import read, write
+
+TIMER = "--background-commit", "3600"
+
+
+def append(path, data):
+    with open(path, "ab") as file:
+        file.write(data)
+
+
+def insert(path, name):
+    with contextlib.closing(sqlite3.connect(path)) as database, database:
+        database.execute("create table if not exists trials (name)")
+        database.execute("insert into trials values (?)", (name,))
+
+
+def rows(path):
+    with contextlib.closing(sqlite3.connect(path)) as database:
+        return [name for (name,) in database.execute("select name from trials")]
+
+
+class TwoMounts(unittest.TestCase):
+    """Each of two caches has a mount, which is never reloaded unless a test does that."""
+
+    program = None
+
+    @classmethod
+    def setUpClass(cls):
+        cluster = remora.Cluster(1)
+        cls.addClassCleanup(cluster.close)
+        cls.voter = cluster[1]
+        cls.voter.program = cls.program or cls.voter.program
+        cluster.start()
+        cls.first, cls.second = (cluster.add(name, *TIMER).start() for name in ("first", "second"))
+        cls.first.wait_cluster()
+        cls.second.wait_cluster()
+
+    def begin(self, prepare):
+        """Both mounts show what `prepare` has made in the directory `d`."""
+        self.volume = self.id().rsplit(".", 1)[1][:60]
+        self.first.cli("volume", "create", self.volume)
+        self.a = self.enterContext(mounted(self.first, self.volume, name=f"{self.volume}-a")) + "/d"
+        os.mkdir(self.a)
+        prepare(self.a)
+        self.first.cli("commit", self.a)
+        self.b = self.enterContext(mounted(self.second, self.volume, name=f"{self.volume}-b")) + "/d"
+
+    def commit(self, *nodes):
+        """As the timer does."""
+        for node in nodes:
+            with node.api() as api:
+                api.call("node.commit_now")
+
+    def published(self):
+        """Returns a directory with all files of the volume."""
+        directory = os.path.join(self.enterContext(remora.scratch()), "got")
+        self.voter.cli("get", self.volume, "/", directory)
+        return directory
+
+
+@mounts
+class Conflicts(TwoMounts):
+    def test_attributes_links_and_renames_revert_no_data(self):
+        names = "chmod", "touch", "ln", "mv", "sub/file"
+        self.begin(lambda top: (os.mkdir(f"{top}/sub"), [write(f"{top}/{name}", b"step 100" * 99) for name in names]))
+        for name in names:
+            write(f"{self.a}/{name}", b"step 9000" * 99)
+        self.commit(self.first)
+
+        subprocess.run("chmod 600 chmod; touch touch; ln ln linked; mv mv moved; mv sub renamed", shell=True, cwd=self.b, check=True)
+        self.second.cli("commit", self.b)
+
+        top = self.published() + "/d"
+        self.assertEqual({read(f"{top}/{name}") for name in names}, {b"step 9000" * 99})
+        self.assertEqual({read(f"{top}/{name}") for name in ("linked", "moved", "renamed/file")}, {b"step 100" * 99})
+        self.assertEqual(os.stat(f"{top}/chmod").st_mode & 0o777, 0o600)
+
+    def test_the_time_of_a_save_is_that_of_its_last_write(self):
+        self.begin(lambda top: [write(f"{top}/{name}", b"old") for name in ("touched", "continued")])
+        write(f"{self.b}/touched", b"earlier")
+        with open(f"{self.b}/continued", "wb", buffering=0) as continued:
+            continued.write(b"begun earlier, ")
+            self.first.cli("ls", self.volume)  # The clocks count milliseconds.
+            for name in "touched", "continued":
+                write(f"{self.a}/{name}", b"between")
+            self.commit(self.first)
+            continued.write(b"ended later")
+        os.utime(f"{self.b}/touched")
+        os.utime(f"{self.b}/continued", (1, 1))
+        self.second.cli("ls", self.volume)
+        self.commit(self.second)
+
+        top = self.published()
+        self.assertEqual((read(f"{top}/d/touched"), read(f"{top}/d/continued")), (b"between", b"begun earlier, ended later"))
+        self.assertEqual([read(path) for path in glob.glob(f"{top}/lost+found-*/d/*")], [b"earlier"])
+        self.assertRegex(self.second.cli("status").stdout.decode(), r"conflict at d/touched.*lost\+found-.*/d/touched")
+
+    def test_lines_of_a_large_log_merge_and_each_mount_keeps_its_own(self):
+        head = b"".join(b"line %d\n" % i for i in range(300_000))
+        self.begin(lambda top: write(f"{top}/log", head))
+        merged = head
+        for turn in range(3):
+            for node, top in (self.first, self.a), (self.second, self.b):
+                append(f"{top}/log", b"%s %d\n" % (node.name.encode(), turn))
+                append(f"{top}/new", b"%s\n" % node.name.encode())
+                merged += b"%s %d\n" % (node.name.encode(), turn)
+                self.commit(node)
+
+        top = self.published() + "/d"
+        self.assertTrue(read(f"{top}/log") == merged)
+        self.assertEqual(read(f"{top}/new"), b"first\nsecond\n" * 3)
+        self.assertTrue(read(f"{self.b}/log") == head + b"second 0\nsecond 1\nsecond 2\n")
+
+    def test_a_database_that_conflicts_stays_usable_and_fails_the_commit(self):
+        self.begin(lambda top: insert(f"{top}/study.db", "zero"))
+        insert(f"{self.a}/study.db", "one")
+        self.commit(self.first)
+        insert(f"{self.b}/study.db", "two")
+        self.commit(self.second)
+        insert(f"{self.b}/study.db", "three")
+        write(f"{self.b}/result", b"done")
+
+        self.assertRegex(self.second.cli("commit", self.b, check=6).stderr.decode(), r"/d/study.db.*lost\+found-")
+        self.second.cli("commit", self.b)
+        top = self.published()
+        self.assertEqual((rows(f"{top}/d/study.db"), read(f"{top}/d/result")), (["zero", "one"], b"done"))
+        self.assertEqual([rows(path) for path in glob.glob(f"{top}/lost+found-*/d/study.db")], [["zero", "two", "three"]])
+        self.assertEqual(rows(f"{self.b}/study.db"), ["zero", "two", "three"])
+        self.assertIn("d/study.db", [conflict["path"] for conflict in json.loads(self.second.cli("status", "--json").stdout)["conflicts"]])
+
+        self.second.cli("reload", self.b)
+        insert(f"{self.b}/study.db", "two")
+        self.second.cli("commit", self.b)
+        self.assertEqual(rows(f"{self.published()}/d/study.db"), ["zero", "one", "two"])
+
+    def test_a_reader_spares_the_writers_journal(self):
+        def create(top):
+            with contextlib.closing(sqlite3.connect(f"{top}/study.db")) as database:
+                database.executescript("pragma journal_mode=wal; create table trials (name)")
+
+        self.begin(create)
+        writer = self.enterContext(contextlib.closing(sqlite3.connect(f"{self.a}/study.db", isolation_level=None)))
+        writer.execute("insert into trials values ('one')")
+        self.commit(self.first)
+
+        with contextlib.closing(sqlite3.connect(f"{self.b}/study.db")) as reader:
+            self.assertEqual(reader.execute("select name from trials").fetchall(), [])
+            self.commit(self.second)
+        self.commit(self.second)
+
+        self.first.cli("commit", self.a)
+        self.first.cli("reload", self.a)
+        writer.execute("insert into trials values ('two')")
+        self.commit(self.first)
+
+        top = self.published()
+        self.assertEqual((os.listdir(top), os.path.exists(f"{top}/d/study.db-wal")), (["d"], True))
+        self.assertEqual(rows(f"{top}/d/study.db"), ["one", "two"])
+
+
+@mounts
+@needs_previous
+class WithAnOlderVoter(Conflicts):
+    program = PREVIOUS
+
+
+if __name__ == "__main__":
+    unittest.main()

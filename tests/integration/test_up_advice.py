@@ -120,7 +120,8 @@ class Tokens(Growing):
         self.assertNotIn("the node still runs", cache.sh("remora status", check=None))
         remora.wait_for("the warning", lambda: "gpus depends" in cache.sh("remora status", check=None))
         line = line_of(cache.sh(advice(cache.sh("remora status"), "gpus depends")))
-        self.assertEqual(cache.json(f"/mnt/old/{line} --downgrade; remora ls v; remora wait")["store"], store)
+        rollback = line.replace("remora up", "/mnt/old/remora up")
+        self.assertEqual(cache.json(f"{rollback} --downgrade; remora ls v; remora wait")["store"], store)
 
 
 class Booting(Growing):

@@ -123,7 +123,7 @@ class Storage:
         self.restart_storage_nodes("--unset capacity")
 
     def free_deleted(self, error: str) -> None:
-        self.machine.run(find_command(error, "remora volume gc --deleted") + " -y")
+        self.operator.run(find_command(error, "remora volume gc --deleted") + " -y")
 
     def free_by_listing(self, error: str) -> None:
         """Runs the first command in the listing of the disk, until the other team's volume has left that listing."""

@@ -22,7 +22,7 @@ int api_volume_origin_need_operator(struct api_call *call)
     if (!api_is_own(call))
         return api_call_fail(
             call, REPLICA_E_DENIED,
-            "user %u may not add an origin; only the node's own user, its group and root may",
+            "user %u may not add an origin; only the node's own user, root and the service's group may",
             (unsigned)call->uid);
     return api_volume_origin_is_operator(call) ? 0
                                                : api_call_fail(call, REPLICA_E_DENIED, GOSSIP_ORIGIN_DENIED);

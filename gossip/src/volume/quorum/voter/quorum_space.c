@@ -106,8 +106,8 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
     gossip_member_name(member, &holders->obstacle_node, obstacle);
     if (holders->deleted_bytes > 0)
         append(ret_text,
-               "; deleted volumes keep up to %llu MiB on %s for a day: `remora volume gc --deleted` frees "
-               "them now",
+               "; deleted volumes keep up to %llu MiB on %s for a day: `remora volume gc --deleted` there "
+               "frees them now",
                mib(holders->deleted_bytes), where);
     if (history_bytes > 0)
         append(ret_text, "; history (overwritten and deleted versions) takes up to %llu MiB on %s",
@@ -126,6 +126,7 @@ void gossip_space_advise(const struct gossip_member *member, uint64_t history_by
         append(ret_text, "; lost versions keep %llu MiB until they expire (`remora log --lost`)",
                mib(holders->lost_bytes));
     if (holders->retained_bytes > 0)
-        append(ret_text, "; `remora volume gc --history NAME` frees a volume's history now");
+        append(ret_text,
+               "; `remora volume gc --history NAME` on a storage node frees a volume's history now");
     append(ret_text, "; `remora volume info --space` on %s shows what holds its disk", where);
 }

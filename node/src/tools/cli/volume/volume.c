@@ -211,7 +211,9 @@ int cli_verb_volume_delete(struct cli *cli)
     cli_print_answer(cli, volume);
     cli_say(cli, "volume %s is deleted; for a day, `remora volume undelete %s` restores it", name, name);
     if (cli_free_deleted_holds_space(volume))
-        cli_say(cli, "it keeps its disk space for that day, unless you run `remora volume gc --deleted %s`",
+        cli_say(cli,
+                "it keeps its disk space for that day, unless you run `remora volume gc --deleted %s` on a "
+                "storage node",
                 name);
     cli_bucket_tell_deleted(cli, name, volume);
     cli_value_destroy(&volume);

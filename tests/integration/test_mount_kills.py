@@ -85,6 +85,23 @@ class AnyMount:
             self.wait_aside(name)
         self.assertEqual(self.published("killed"), GOOD)
 
+    def test_a_retry_finds_the_data_of_all_notes(self) -> None:
+        ways = ["pathlib.Path(note).write_text('done')", "pathlib.Path(note).touch()", "os.mkdir(note)", "os.remove(todo)",
+                "os.rename(todo, note)", "os.pwrite(os.open(todo, os.O_WRONLY), b'done', 0)"]
+        for i, way in enumerate(ways):
+            with self.subTest(way):
+                self.write(f"todo-{i}", GOOD)
+                writer = self.begin_save(f"download-{i}")
+                names = f"import pathlib; note, todo = '{self.top}/note-{i}', '{self.top}/todo-{i}'"
+                writer.communicate(f"{names}; {way}; os.kill(os.getpid(), 9)".encode())
+                self.wait_published(f"download-{i}", HALF)
+
+    def test_a_log_is_no_note(self) -> None:
+        writer = self.begin_save("new")
+        writer.communicate(f"open('{self.top}/log', 'ab', buffering=0).write(b'saving'); os.kill(os.getpid(), 9)".encode())
+        self.tick()
+        self.assertIsNone(self.published("new"))
+
     def test_the_last_complete_save_is_kept_although_no_timer_has_committed_it(self) -> None:
         self.commit_good("model")
         script = f"""
@@ -257,6 +274,17 @@ class Ordinary(Saving, AnyMount):
             file.close()
             self.wait_published("ck-1", HALF)
 
+    def test_the_data_of_a_note_outlives_the_node(self) -> None:
+        writer = self.begin_save("download")
+        self.tick()
+        self.assertIsNone(self.published("download"))
+
+        crash(self.node)
+        writer.kill()
+        remora.unmount_below(self.node.directory)
+        self.node.start()
+        self.wait_published("download", HALF)
+
     def test_a_kill_while_the_node_is_down_is_noticed(self) -> None:
         self.commit_good("model")
         writer = self.begin_save("model", "new")
@@ -365,7 +393,7 @@ class Run(Saving):
         container = "unshare", "--pid", "--fork", "--mount-proc"
 
         for mode, (name, code) in itertools.product(("commit=success", "commit=auto"), (("model", 1), ("new", 0))):
-            done = self.run_script(mode, STALLED_SAVE.format(name) + f'; printf whole >"$0/{mode}-{name}"', container)
+            done = self.run_script(mode, f'printf whole >"$0/{mode}-{name}"; ' + STALLED_SAVE.format(name), container)
 
             self.assertEqual(done.returncode, code, done.stderr)
             self.assertEqual((self.published("model"), self.published("new"), self.published(f"{mode}-{name}")), (GOOD, None, b"whole"))
@@ -380,7 +408,7 @@ class Upgrade(Saving):
         writer = self.begin_save("model", "new")
 
         self.use_release(remora.REMORA)
-        self.tick()
+        self.wait_for_timer()
         writer.kill()
         writer.wait()
         self.tick()

@@ -11,7 +11,7 @@ import metrics
 import remora
 from file_calls import read, write
 from mounting import FUSE, mounted
-from quotas import ENTRY, FULL, KIB, MIB, info, names, write_until_refused
+from quotas import ENTRY, FULL, KIB, MIB, info, names
 from releases import PREVIOUS, needs_previous, restart
 from remora import wait_for
 
@@ -117,10 +117,10 @@ class Mounts(remora.AloneTest):
                     self.assertEqual(figures.f_blocks * figures.f_frsize, 2 * MIB)
                     return figures.f_bavail * figures.f_frsize
 
-                self.assertEqual(write_until_refused(f"{top}/a"), (errno.EDQUOT, 2 * MIB))
+                write(f"{top}/a", os.urandom(2 * MIB))
+                self.assert_refused(write, f"{top}/b", b"")
                 wait_for("df shows a full volume", lambda: free() == 0)
                 self.assertIn(b"at its quota", self.node.cli("status", check=1).stdout)
-                self.assert_refused(write, f"{top}/b", b"")
                 self.assert_refused(os.mkdir, f"{top}/b")
                 self.assert_refused(os.symlink, "a", f"{top}/b")
                 self.assert_refused(os.link, f"{top}/a", f"{top}/b")
@@ -134,7 +134,8 @@ class Mounts(remora.AloneTest):
                 write(f"{top}/a", os.urandom(2 * MIB))
                 os.rename(f"{top}/a", f"{top}/b")
                 os.truncate(f"{top}/b", MIB)
-                self.assertEqual(write_until_refused(f"{top}/c"), (errno.EDQUOT, MIB))
+                write(f"{top}/c", os.urandom(MIB))
+                self.assert_refused(os.truncate, f"{top}/c", MIB + 1)
                 self.node.cli("commit", top)
 
                 for name in "bc":
@@ -142,6 +143,30 @@ class Mounts(remora.AloneTest):
                 self.node.cli("commit", top)
                 wait_for("df shows an empty volume", lambda: free() == 2 * MIB)
                 self.node.cli("status")
+
+    def test_a_refused_write_replaces_nothing_and_leaves_space_for_the_retry(self):
+        good, better = os.urandom(MIB), os.urandom(2 * MIB)
+        for volume, options in ("plain", ()), ("shared", ("--shared",)):
+            self.node.cli("volume", "create", volume, "--quota", "2M")
+            self.node.cli("put", volume, "-", "/last.pt", input=good)
+            with self.subTest(volume):
+                with mounted(self.node, volume, *options, name=volume) as top:
+                    # In a shared mount, the close says that the file was not published.
+                    with self.assertRaises(OSError) if options else contextlib.nullcontext(), open(f"{top}/last.pt", "wb", buffering=0) as file:
+                        file.write(os.urandom(2 * MIB - ENTRY))
+                        self.assert_refused(file.write, bytes(2 * ENTRY))
+                        file.write(b"a trailer that fits")
+                    self.node.cli("umount", top)
+                wait_for("the file is set aside", lambda: len(names(self.node, volume)) == 2)
+                self.assertEqual(self.node.cli("cat", volume, "/last.pt").stdout, good)
+                self.assertEqual(info(self.node, volume)["quota_used"], MIB)
+
+                with mounted(self.node, volume, *options, name=volume) as top:
+                    write(f"{top}/last.pt", better)
+                    aside = names(self.node, volume)[1]
+                    self.assert_refused(write, f"{top}/{aside}/more", b"x")
+                    self.node.cli("commit", top)
+                self.assertEqual(self.node.cli("cat", volume, "/last.pt").stdout, better)
 
     def test_an_open_file_follows_the_quota(self):
         self.node.cli("volume", "set", "v", "--quota", "none")

@@ -447,6 +447,8 @@
     X(ABANDONED_WITHOUT_REMOVALS, "the removals that were waiting for an abandoned file are undone")         \
     X(ABANDONED_FORGET_AT_RESTART, "a file stays abandoned through a restart")                               \
     X(ABANDONED_HIDES_NEWER, "an abandoned file is set aside when its path gets another version")            \
+    X(ABANDONED_BEHIND_NOTES, "a killed program's new file is published with the changes that followed it")  \
+    X(SAVE_TRAILER_RESUMES, "only a write that gets as far as the refused one continues its file")           \
     X(ABANDONED_COMPLETED_WINS, "a completed abandoned file does not replace newer work")                    \
     X(ABANDONED_WITHOUT_CONDITION, "an explicit commit of an abandoned file is conditional")                 \
     X(LOCK_IN_PLAIN_VIEW, "a locked view stays shared")                                                      \

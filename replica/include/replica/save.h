@@ -6,7 +6,8 @@
  * 2. A *log* is not held. That is a file which is written with O_APPEND, as lines of text, or under the name
  *    of a known binary log. Neither is a journal of SQLite.
  * 3. One limit ends the hold of a new file, and the wait of removals. A file that replaces another has none.
- * 4. A hold that its writer does not end is stored: the file is *abandoned*. New text is published instead.
+ * 4. If the writer is killed, or the node refuses its write, the file is *abandoned*. A new file is published instead
+ *    if it is text, or if another change has *passed* it.
  *
  *                 ┌──────── creation, or truncation to zero ───────▾
  *              IN_PLACE ◂── close, sync, commit, log, or limit ── HELD ── the writer is killed ──▸ ABANDONED
@@ -50,7 +51,9 @@ struct replica_save {
     bool has_asked : 1;        /* The caller has called replica_view_removals_await, and sets this. */
     bool is_awaited : 1;       /* Removals wait for the save, or did. */
     bool is_torn : 1;          /* REPLICA_VIEW_MARK_TORN */
-    bool has_finished : 1;     /* A change is finished. The caller clears this, and releases the removals. */
+    bool is_passed : 1;        /* REPLICA_VIEW_MARK_PASSED */
+    bool is_refused : 1;   /* It is abandoned, because the write that would have reached `end` has failed. */
+    bool has_finished : 1; /* A change is finished. The caller clears this, and releases the removals. */
 };
 
 struct replica_save_write {
@@ -80,6 +83,10 @@ void replica_save_keep_open(struct replica_save *save);
 void replica_save_end(struct replica_save *save);
 /* The writer is dying of a signal. */
 void replica_save_kill(struct replica_save *save, uint64_t now_ms);
+/* The node has refused the last write for lack of space, or else a call without data, such as an allocation. */
+void replica_save_refuse(struct replica_save *save, bool has_data, uint64_t now_ms);
+/* A change of another file has been finished. Returns whether that is news for this save. */
+bool replica_save_pass(struct replica_save *save);
 /* A commit has taken the file as it is. */
 void replica_save_publish(struct replica_save *save);
 /* Applies the ages of logs, and the limit. Call it before each commit. */

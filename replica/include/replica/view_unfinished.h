@@ -11,6 +11,10 @@
  * An abandoned file is set aside when its mount ends, or when another version of its path is committed. Its
  * previous version is back then, and so are the files whose removal was waiting (replica/view_removals.h).
  *
+ * A new file is not abandoned if it has been *passed*: another change was finished after its creation. That change may
+ * rely on the file, as the notes of a downloader do, and the mount never had the one without the other. Such a file
+ * loses its mark with its writer, and is committed as a local disk would have it.
+ *
  * Only the shell knows which writers are alive, so a hook names the files that a commit *withholds*. Their
  * records move into a new generation, and the commit takes the generations below that. It thus shows their
  * previous versions, also under the names that they have got since, and never waits for a writer. A shared
@@ -34,6 +38,7 @@
 enum replica_view_mark {
     REPLICA_VIEW_MARK_NONE,
     REPLICA_VIEW_MARK_UNFINISHED,
+    REPLICA_VIEW_MARK_PASSED, /* unfinished too: another change has been finished since the save began */
     REPLICA_VIEW_MARK_ABANDONED,
     REPLICA_VIEW_MARK_TORN, /* abandoned too: a signal has ended the replacement of a complete file */
 };
@@ -51,7 +56,7 @@ enum replica_view_file_state {
 int replica_view_unfinished_state(struct replica_view *view, struct replica_path path,
                                   enum replica_view_file_state *ret_state);
 /* Sets or removes the mark. An abandoned file keeps its mark in spite of NONE if another version of its path has
- * been committed. Errors: also NOTFOUND (the file is clean). */
+ * been committed. A new file that has been passed loses its mark in spite of ABANDONED. Errors: also NOTFOUND (the file is clean). */
 int replica_view_unfinished_mark(struct replica_view *view, struct replica_path path,
                                  enum replica_view_mark mark, struct replica_kv_batch *log);
 /* The file is about to get a new draft for a rewrite. If its present version is complete but uncommitted, that
@@ -98,7 +103,7 @@ bool replica_view_unfinished_needs_condition(const struct replica_view *view);
  * those of replica_view_aside_move_files. */
 int replica_view_unfinished_set_aside(struct replica_view *view, uint64_t time_ms,
                                       struct replica_kv_batch *log);
-/* The same for one file of a shared view. Errors: also NOTFOUND (it has no uncommitted version). */
+/* The same for one file of a shared view. Errors: also NOTFOUND (it has no uncommitted version, or is not abandoned after all). */
 int replica_view_unfinished_set_file_aside(struct replica_view *view, struct replica_path path,
                                            uint64_t time_ms, struct replica_kv_batch *log);
 

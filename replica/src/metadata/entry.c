@@ -50,12 +50,13 @@ static void code_mark(struct replica_codec *c, const struct replica_entry *entry
     const bool has_trace = entry_trace_is_set(&mark->trace);
 
     mark->is_unfinished = mark->is_abandoned || (mark->is_unfinished && is_draft);
+    mark->is_torn_or_passed = mark->is_torn_or_passed && mark->is_unfinished;
     if (replica_codec_has_more(c, mark->is_unfinished || has_trace))
         replica_codec_bool(c, &mark->is_unfinished);
-    if (replica_codec_has_more(c, mark->is_abandoned || has_trace))
+    if (replica_codec_has_more(c, mark->is_abandoned || mark->is_torn_or_passed || has_trace))
         replica_codec_bool(c, &mark->is_abandoned);
-    if (replica_codec_has_more(c, (mark->is_abandoned && mark->is_torn) || has_trace))
-        replica_codec_bool(c, &mark->is_torn);
+    if (replica_codec_has_more(c, mark->is_torn_or_passed || has_trace))
+        replica_codec_bool(c, &mark->is_torn_or_passed);
 }
 
 static void code_intent(struct replica_codec *c, struct entry_intent *intent)

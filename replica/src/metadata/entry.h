@@ -43,7 +43,7 @@ static inline bool entry_trace_is_set(const struct entry_trace *trace)
 struct entry_mark {
     bool is_unfinished; /* Decoding also sets it for an abandoned file. */
     bool is_abandoned;
-    bool is_torn; /* only of an abandoned file */
+    bool is_torn_or_passed; /* An abandoned file is torn, and an unfinished one has been passed. */
     struct entry_trace trace;
 };
 

@@ -161,12 +161,18 @@ void replica_save_restore_appender(struct replica_save *save)
 
 void replica_save_write(struct replica_save *save, const struct replica_save_write *write, uint64_t now_ms)
 {
+    /* After an error, a library may still write a short trailer where its data should have been. A program that repeats the
+     * refused write gets at least as far. */
+    if (save->state == REPLICA_SAVE_ABANDONED && save->is_refused && write->offset + write->n < save->end &&
+        !REPLICA_MUTANT(SAVE_TRAILER_RESUMES))
+        return;
+
     /* `curl -C -` appends the rest. The file is still as incomplete as before, so it is never a log. */
     if (save->state == REPLICA_SAVE_ABANDONED) {
         save->state = REPLICA_SAVE_HELD;
         save->began_ms = now_ms;
         save->is_resumed = save->replaces = save->is_binary = true;
-        save->is_text = false;
+        save->is_text = save->is_refused = false;
     }
     if (save->state != REPLICA_SAVE_HELD) {
         if (!save->is_log && !write->appends)
@@ -227,6 +233,28 @@ void replica_save_kill(struct replica_save *save, uint64_t now_ms)
     save->state = REPLICA_SAVE_ABANDONED;
 }
 
+/* Its program will close the file as if it were complete. */
+void replica_save_refuse(struct replica_save *save, bool has_data, uint64_t now_ms)
+{
+    if (save->state != REPLICA_SAVE_HELD)
+        return;
+
+    replica_save_kill(save, now_ms);
+
+    /* A program may try an allocation, and then do with less. */
+    save->is_refused = has_data;
+}
+
+bool replica_save_pass(struct replica_save *save)
+{
+    /* A replacement keeps its previous version in any case. Only the view knows whether a resumed file is one. */
+    if (save->state != REPLICA_SAVE_HELD || save->is_passed || (save->replaces && !save->is_resumed))
+        return false;
+
+    save->is_passed = true;
+    return true;
+}
+
 /* A shared mount commits an empty file for O_EXCL, a lock or a redirection. The save is still to come then. */
 void replica_save_publish(struct replica_save *save)
 {
@@ -266,14 +294,17 @@ enum replica_view_mark replica_save_mark(const struct replica_save *save)
     if (save->state == REPLICA_SAVE_ABANDONED && save->is_torn)
         return REPLICA_VIEW_MARK_TORN;
 
-    /* A resumed file keeps its mark, because it must not replace what others have saved since the kill. */
-    if (save->state == REPLICA_SAVE_ABANDONED || save->is_resumed)
+    if (save->state == REPLICA_SAVE_ABANDONED)
         return REPLICA_VIEW_MARK_ABANDONED;
+
+    /* A resumed file keeps its mark, because it must not replace what others have saved since the kill. */
+    if (save->is_resumed)
+        return save->is_passed ? REPLICA_VIEW_MARK_PASSED : REPLICA_VIEW_MARK_ABANDONED;
 
     /* A file that has been closed must not be lost to a crash before the node has made sure of that. */
     if (is_new_text(save) || save->may_be_closed)
         return REPLICA_VIEW_MARK_NONE;
-    return REPLICA_VIEW_MARK_UNFINISHED;
+    return save->is_passed ? REPLICA_VIEW_MARK_PASSED : REPLICA_VIEW_MARK_UNFINISHED;
 }
 
 bool replica_save_delays_removals(const struct replica_save *save)

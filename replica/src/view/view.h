@@ -275,6 +275,7 @@ struct view_record {
     uint64_t write_since;
     enum view_wait wait;
     bool is_torn;           /* The abandoned file has the mark REPLICA_VIEW_MARK_TORN. */
+    bool is_passed;         /* The unfinished file has the mark REPLICA_VIEW_MARK_PASSED. */
     uint64_t removal_round; /* Not 0: the removal was trailing in that round (view_removals.c). */
     struct view_origin origin;
     struct entry_trace trace;

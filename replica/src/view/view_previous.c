@@ -213,7 +213,7 @@ static int replace_version(struct replica_view *view, const struct replica_targe
     previous.entry = version->entry;
     previous.kept = view_rename_is_kept(version) && version->entry.blob.kind == REPLICA_BLOB_CONTENT;
     previous.wait = VIEW_WAIT_NONE;
-    previous.is_torn = false;
+    previous.is_torn = previous.is_passed = false;
     if (version->tombstone)
         previous.origin = (struct view_origin){0};
 

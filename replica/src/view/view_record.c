@@ -30,7 +30,7 @@ int view_record_decode(const uint8_t *data, size_t n, struct view_record *record
     record->kept = record->derived = false;
     record->write_since = 0;
     record->wait = VIEW_WAIT_NONE;
-    record->is_torn = false;
+    record->is_torn = record->is_passed = false;
     record->removal_round = 0;
     record->origin = (struct view_origin){0};
     return REPLICA_RECORD_DECODE(record->bytes.data, n, view_record_code, record);
@@ -62,7 +62,7 @@ static void encode_entry(struct replica_codec *c, struct view_record *record)
 {
     struct entry_mark mark = {.is_unfinished = record->wait == VIEW_WAIT_UNFINISHED,
                               .is_abandoned = record->wait == VIEW_WAIT_ABANDONED,
-                              .is_torn = record->is_torn,
+                              .is_torn_or_passed = record->is_torn || record->is_passed,
                               .trace = record->trace};
     struct replica_entry carrier = {.kind = CARRIER_KIND};
 
@@ -83,7 +83,8 @@ static void decode_entry(struct replica_codec *c, struct view_record *record)
         record->entry = (struct replica_entry){0};
     if (mark.is_unfinished)
         record->wait = mark.is_abandoned ? VIEW_WAIT_ABANDONED : VIEW_WAIT_UNFINISHED;
-    record->is_torn = mark.is_abandoned && mark.is_torn;
+    record->is_torn = record->wait == VIEW_WAIT_ABANDONED && mark.is_torn_or_passed;
+    record->is_passed = record->wait == VIEW_WAIT_UNFINISHED && mark.is_torn_or_passed;
 
     record->trace = mark.trace;
     if (record->trace.since == 0)
@@ -473,6 +474,7 @@ static void copy_mark(const struct view_record *from, struct view_record *to)
 {
     to->wait = from->wait;
     to->is_torn = from->is_torn;
+    to->is_passed = from->is_passed;
 }
 
 static bool has_data_of(const struct view_record *record, const struct replica_entry *entry)

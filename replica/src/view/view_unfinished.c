@@ -122,30 +122,80 @@ static int is_superseded(struct replica_view *view, const struct replica_target_
     return rv;
 }
 
+/* The mark knows of a complete version that the rewrite has destroyed before any commit. It does not know of a later
+ * rename onto another file, and a file whose writer has ended with its node has no such mark. */
+static int is_torn(const struct view_change *change, bool *ret_is)
+{
+    *ret_is = change->newest.is_torn;
+    return *ret_is ? 0 : view_previous_has_data(change, ret_is);
+}
+
+/* The data may be that of the file's previous version, or of another writer. */
+static int would_replace_data(struct replica_view *view, const struct replica_target_name *name,
+                              bool *ret_would)
+{
+    struct view_change change = {.view = view, .name = *name};
+
+    int rv = view_change_read(&change);
+    if (rv == 0)
+        rv = is_torn(&change, ret_would);
+    if (rv == 0 && !*ret_would)
+        rv = view_abandoned_is_superseded(&change, ret_would);
+
+    view_change_close(&change);
+    return rv;
+}
+
+/* The caller knows only the calls on the file. Changes *mark if the view knows better. */
+static int correct_mark(struct replica_view *view, const struct draft_record *draft,
+                        enum replica_view_mark *mark)
+{
+    const bool is_abandoned = draft->record.wait == VIEW_WAIT_ABANDONED;
+    bool replaces = false;
+    int rv = 0;
+
+    if (is_abandoned && *mark == REPLICA_VIEW_MARK_NONE) {
+        /* A program has completed the file, but its beginning is older than the other version. */
+        rv = is_superseded(view, &draft->name, &replaces);
+        if (replaces && !REPLICA_MUTANT(ABANDONED_COMPLETED_WINS))
+            *mark = REPLICA_VIEW_MARK_ABANDONED;
+    } else if (is_abandoned && *mark == REPLICA_VIEW_MARK_PASSED) {
+        /* A program continues the file, which starts over unless it has something to protect. */
+        rv = would_replace_data(view, &draft->name, &replaces);
+        if (replaces)
+            *mark = REPLICA_VIEW_MARK_ABANDONED;
+    } else if (draft->record.is_passed && *mark == REPLICA_VIEW_MARK_ABANDONED) {
+        /* Other nodes get the changes that have passed the file, so a retry must find its data too. */
+        rv = would_replace_data(view, &draft->name, &replaces);
+        if (!replaces && !REPLICA_MUTANT(ABANDONED_BEHIND_NOTES))
+            *mark = REPLICA_VIEW_MARK_NONE;
+    }
+    return rv;
+}
+
 static int write_mark(struct replica_view *view, struct draft_record *draft, enum replica_view_mark mark,
                       struct replica_kv_batch *log)
 {
     static const enum view_wait WAITS[] = {[REPLICA_VIEW_MARK_NONE] = VIEW_WAIT_NONE,
                                            [REPLICA_VIEW_MARK_UNFINISHED] = VIEW_WAIT_UNFINISHED,
+                                           [REPLICA_VIEW_MARK_PASSED] = VIEW_WAIT_UNFINISHED,
                                            [REPLICA_VIEW_MARK_ABANDONED] = VIEW_WAIT_ABANDONED,
                                            [REPLICA_VIEW_MARK_TORN] = VIEW_WAIT_ABANDONED};
 
-    /* A torn file stays so while another program continues it. */
-    if (draft->record.wait == WAITS[mark] && mark != REPLICA_VIEW_MARK_TORN)
-        return 0;
+    const int rv = correct_mark(view, draft, &mark);
+    if (rv != 0)
+        return rv;
 
-    /* A program has completed the file, but its beginning is older than the other version. */
-    if (draft->record.wait == VIEW_WAIT_ABANDONED && mark == REPLICA_VIEW_MARK_NONE) {
-        bool stays = false;
-        const int rv = is_superseded(view, &draft->name, &stays);
-        if (rv != 0 || (stays && !REPLICA_MUTANT(ABANDONED_COMPLETED_WINS)))
-            return rv;
-    }
+    /* A torn file stays so while another program continues it, and a passed one after a restart of the node. */
+    if (draft->record.wait == WAITS[mark] && mark != REPLICA_VIEW_MARK_TORN &&
+        mark != REPLICA_VIEW_MARK_PASSED)
+        return 0;
 
     if (view->move != NULL)
         view->move->stale = true; /* It may have staged a copy of the record. */
     draft->record.wait = WAITS[mark];
     draft->record.is_torn = mark == REPLICA_VIEW_MARK_TORN;
+    draft->record.is_passed = mark == REPLICA_VIEW_MARK_PASSED;
     return view_record_write(view, &draft->name, &draft->record, log);
 }
 
@@ -324,14 +374,6 @@ int replica_view_unfinished_list_abandoned(struct replica_view *view, struct rep
     return view_abandoned_each(view, add_path, paths);
 }
 
-/* The mark knows of a complete version that the rewrite has destroyed before any commit. It does not know of a later
- * rename onto another file, and a file whose writer has ended with its node has no such mark. */
-static int is_torn(const struct view_change *change, bool *ret_is)
-{
-    *ret_is = change->newest.is_torn;
-    return *ret_is ? 0 : view_previous_has_data(change, ret_is);
-}
-
 static int add_if_torn(const struct view_change *change, struct replica_path path, void *paths)
 {
     bool is_found = false;
@@ -396,12 +438,30 @@ static int abandon_unclaimed(struct replica_view *view, const struct replica_vie
     return rv;
 }
 
+/* The mark of its writer's death may still be on its way. Errors: also NOTFOUND (the file is not abandoned). */
+static int confirm_abandoned(struct replica_view *view, struct replica_path path,
+                             struct replica_kv_batch *log)
+{
+    struct draft_record draft;
+
+    int rv = find_draft_record(view, path, &draft);
+    if (rv == 0 && draft.record.is_passed)
+        rv = write_mark(view, &draft, REPLICA_VIEW_MARK_ABANDONED, log);
+    if (rv == 0 && draft.record.wait == VIEW_WAIT_NONE)
+        rv = REPLICA_E_NOTFOUND;
+
+    view_record_close(&draft.record);
+    return rv;
+}
+
 int replica_view_unfinished_set_file_aside(struct replica_view *view, struct replica_path path,
                                            uint64_t time_ms, struct replica_kv_batch *log)
 {
     struct replica_path_set paths = {0};
 
-    int rv = replica_path_set_add(&paths, path);
+    int rv = confirm_abandoned(view, path, log);
+    if (rv == 0)
+        rv = replica_path_set_add(&paths, path);
     if (rv == 0)
         rv = view_abandoned_remember_torn(view, path);
     if (rv == 0)

@@ -512,6 +512,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_ABANDONED_WITHOUT_REMOVALS] = "test_save_model/commits_follow_the_rules",
     [REPLICA_MUTANT_ABANDONED_FORGET_AT_RESTART] = "test_save_model/commits_follow_the_rules",
     [REPLICA_MUTANT_ABANDONED_HIDES_NEWER] = "test_save_model/commits_follow_the_rules",
+    [REPLICA_MUTANT_ABANDONED_BEHIND_NOTES] = "test_view_unfinished/a_passed_new_file_outlives_its_writer",
+    [REPLICA_MUTANT_SAVE_TRAILER_RESUMES] = "test_save/a_refused_write_abandons_its_file",
     [REPLICA_MUTANT_ABANDONED_COMPLETED_WINS] = "test_save_model/commits_follow_the_rules",
     [REPLICA_MUTANT_ABANDONED_WITHOUT_CONDITION] =
         "test_world_unfinished/an_abandoned_file_never_replaces_a_retry_that_its_node_has_missed",

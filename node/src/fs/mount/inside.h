@@ -237,6 +237,8 @@ struct node_mount {
     struct {                       /* under the lock of inodes */
         bool has_finished_change;  /* marks.c; The view has not heard of it yet. */
         bool has_waiting_removals; /* marks.c; So it should hear at once. */
+        bool has_passed; /* marks.c; The view lacks the mark of a save that another change has passed. */
+        uint64_t passed; /* marks.c; All saves up to this number have been passed. */
     } saves;
     struct replica_list unmarked; /* marks.c; under the lock of inodes */
     size_t unseen_records;        /* marks.c; loop only */

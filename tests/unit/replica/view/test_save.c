@@ -150,6 +150,34 @@ static void only_the_kill_of_a_replacement_tears_a_file(void **state)
     assert_int_equal(replica_save_mark(&new_file), REPLICA_VIEW_MARK_ABANDONED);
 }
 
+static void a_refused_write_abandons_its_file(void **state)
+{
+    struct replica_save save = begin("last.pt", true), allocated = save;
+    struct replica_save_write write = {.data = BINARY, .n = sizeof BINARY};
+    (void)state;
+
+    replica_save_write(&save, &write, START_MS);
+    replica_save_refuse(&save, true /* has_data */, START_MS);
+    write.n--;
+    replica_save_write(&save, &write, START_MS);
+    replica_save_end(&save);
+    assert_int_equal(replica_save_mark(&save), REPLICA_VIEW_MARK_TORN);
+
+    /* The program repeats the write once there is space. */
+    write.n++;
+    replica_save_write(&save, &write, START_MS);
+    replica_save_end(&save);
+    assert_int_equal(replica_save_mark(&save), REPLICA_VIEW_MARK_NONE);
+
+    /* Another one does with less than it has asked for. */
+    replica_save_write(&allocated, &(struct replica_save_write){.n = 2 * sizeof BINARY}, START_MS);
+    replica_save_refuse(&allocated, false /* has_data */, START_MS);
+    assert_int_equal(replica_save_mark(&allocated), REPLICA_VIEW_MARK_TORN);
+    replica_save_write(&allocated, &write, START_MS);
+    replica_save_end(&allocated);
+    assert_int_equal(replica_save_mark(&allocated), REPLICA_VIEW_MARK_NONE);
+}
+
 static void a_restart_holds_no_file_that_was_free(void **state)
 {
     struct replica_save save;
@@ -191,6 +219,7 @@ int main(void)
         cmocka_unit_test(the_commit_of_an_empty_file_does_not_end_its_hold),
         cmocka_unit_test(a_file_that_may_be_closed_is_held_without_a_mark),
         cmocka_unit_test(only_the_kill_of_a_replacement_tears_a_file),
+        cmocka_unit_test(a_refused_write_abandons_its_file),
         cmocka_unit_test(a_restart_holds_no_file_that_was_free),
         cmocka_unit_test(a_restart_holds_no_appended_log),
     };

@@ -61,7 +61,7 @@ static void set_mark(const char *path, enum replica_view_mark mark)
 {
     const int rv = replica_view_unfinished_mark(test.view, support_path(path), mark, &test.fixture->log);
     assert_int_equal(done(test.fixture, rv), 0);
-    test.open_file = mark == REPLICA_VIEW_MARK_UNFINISHED ? path : NULL;
+    test.open_file = mark == REPLICA_VIEW_MARK_UNFINISHED || mark == REPLICA_VIEW_MARK_PASSED ? path : NULL;
 }
 
 static void write_draft(const char *path)
@@ -569,6 +569,47 @@ static void a_file_stays_abandoned_if_its_explicit_commit_fails(void **state)
     assert_string_equal(shown(test.view, "run/model"), "half*1");
 }
 
+static void a_passed_new_file_outlives_its_writer(void **state)
+{
+    begin_rewrite("download");
+    set_mark("download", REPLICA_VIEW_MARK_PASSED);
+    assert_int_equal(put(*state, test.view, "note", "done"), 0);
+    assert_true(tick());
+    assert_int_equal(state_of("download"), REPLICA_VIEW_FILE_UNFINISHED_NEW);
+
+    /* A node that has restarted knows only that the file is unfinished. */
+    set_mark("download", REPLICA_VIEW_MARK_UNFINISHED);
+    set_mark("download", REPLICA_VIEW_MARK_ABANDONED);
+    assert_true(tick());
+    assert_string_equal(published("download"), "save 1*1");
+}
+
+static void a_continued_file_can_be_passed(void **state)
+{
+    (void)state;
+    begin_rewrite("download");
+    set_mark("download", REPLICA_VIEW_MARK_ABANDONED);
+    assert_false(tick());
+
+    set_mark("download", REPLICA_VIEW_MARK_PASSED);
+    set_mark("download", REPLICA_VIEW_MARK_ABANDONED);
+    assert_true(tick());
+    assert_string_equal(published("download"), "save 1*1");
+}
+
+static void a_passed_file_replaces_nothing(void **state)
+{
+    begin_rewrite("download");
+    set_mark("download", REPLICA_VIEW_MARK_PASSED);
+    assert_int_equal(rename_at(*state, test.view, "download", "run/model"), 0);
+    set_mark("run/model", REPLICA_VIEW_MARK_ABANDONED);
+
+    set_aside();
+    assert_true(tick());
+    assert_string_equal(published("run/model"), "good*1");
+    assert_string_equal(published_aside("run/model"), "save 1*1");
+}
+
 static void only_the_last_finished_save_is_kept(void **state)
 {
     const uint64_t generation = replica_view_info(test.view)->generation;
@@ -638,6 +679,9 @@ int main(void)
         TEST_OF_VIEW(an_exchange_takes_the_mark_and_the_previous_version_along),
         TEST_OF_VIEW(an_explicit_commit_needs_no_condition_for_a_continued_file),
         TEST_OF_VIEW(a_finished_save_survives_the_kill_of_the_next_one),
+        TEST_OF_VIEW(a_passed_new_file_outlives_its_writer),
+        TEST_OF_VIEW(a_continued_file_can_be_passed),
+        TEST_OF_VIEW(a_passed_file_replaces_nothing),
         TEST_OF_VIEW(only_the_last_finished_save_is_kept),
         TEST_OF_VIEW(a_file_stays_abandoned_if_its_explicit_commit_fails),
     };

@@ -109,6 +109,8 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
     if (rv != REPLICA_E_NOTFOUND) /* NOTDIR: a reload has put a file in the place of the directory. */
         return rv == REPLICA_E_NOTDIR ? REPLICA_E_NOTFOUND : rv;
     rv = edit->takes_acl ? take_acl(edit, view) : 0;
+    if (rv == 0 && !begins_save(edit) && !(edit->info.flags & O_APPEND))
+        rv = mount_saves_pass(edit->mount, path, view, log);
     if (rv == 0 && edit->identity != 0)
         mount_xattr_set_identity(&edit->entry, edit->identity, &edit->xattrs);
     if (rv == 0)
@@ -385,7 +387,8 @@ static int take_away(struct mount_edit *edit, struct replica_view *view, struct 
 
     /* The changes that came before this removal must not seem to follow it. */
     mount_marks_release_removals(edit->mount, view, log);
-    return replica_view_remove(view, path, log);
+    rv = mount_saves_pass(edit->mount, path, view, log);
+    return rv != 0 ? rv : replica_view_remove(view, path, log);
 }
 
 static void reply_status(struct mount_edit *edit, int code)
@@ -425,6 +428,8 @@ static int rename_in(struct mount_edit *edit, struct replica_view *view, struct 
     int rv = mount_edit_path(edit, &from);
     if (rv == 0)
         rv = mount_edit_target_path(edit, &to);
+    if (rv == 0)
+        rv = mount_saves_pass(edit->mount, from, view, log);
     if (rv != 0)
         return rv == REPLICA_E_TOOBIG ? ENAMETOOLONG : rv;
     if (edit->flags & RENAME_EXCHANGE) {
@@ -475,6 +480,8 @@ static int link_in(struct mount_edit *edit, struct replica_view *view, struct re
     int rv = mount_edit_locate(edit, NULL, &from);
     if (rv == 0)
         rv = mount_edit_target_path(edit, &to);
+    if (rv == 0)
+        rv = mount_saves_pass(edit->mount, from, view, log);
     if (rv != 0)
         return rv == REPLICA_E_TOOBIG ? ENAMETOOLONG : rv;
     if (getrandom(object.bytes, sizeof object.bytes, 0) != (ssize_t)sizeof object.bytes)

@@ -60,6 +60,8 @@ static void reply_to(struct mount_change *change, int code)
         mount_refused_note(change->mount, change->inode, code);
     if (code == 0 && change->is_writeback && change->inode->is_set_aside) /* Only the copy has the stores. */
         mount_refused_note(change->mount, change->inode, REPLICA_E_IO);
+    if (code == REPLICA_E_QUOTA || code == REPLICA_E_NOSPACE || code == REPLICA_E_TOOBIG)
+        mount_saves_note_refusal(change);
     if (code == REPLICA_E_STALE)
         mount_stale_report(change->mount, change->inode);
     if (code != 0 && change->data != NULL) /* The kernel has put the bytes into its pages before it asked. */

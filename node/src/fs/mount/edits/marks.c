@@ -15,36 +15,69 @@ static bool is_view_behind(const struct replica_save *save)
     return replica_save_mark(save) != save->recorded || replica_save_delays_removals(save);
 }
 
-/* Lock held. The next removal or commit looks for finished changes anyway. But removals that are waiting would be
- * undone after a crash, so only they need an edit of their own. Returns whether they do. */
-static bool collect_finished(struct node_mount *mount, struct replica_save *save)
+/* Lock held. */
+static void enqueue(struct node_mount *mount, struct mount_inode *inode)
 {
-    if (save->has_finished)
-        mount->saves.has_finished_change = true;
-    save->has_finished = false;
+    if (inode->save.is_queued)
+        return;
 
-    return mount->saves.has_finished_change && mount->saves.has_waiting_removals;
+    inode->save.is_queued = true;
+    inode->users++;
+    replica_list_append(&mount->unmarked, &inode->save.among_unmarked);
+}
+
+void mount_marks_pass(struct node_mount *mount, struct mount_inode *inode)
+{
+    if (!replica_save_pass(&inode->save.rules) || !is_view_behind(&inode->save.rules))
+        return;
+
+    enqueue(mount, inode);
+    mount->saves.has_passed = true;
+}
+
+void mount_marks_pass_others(struct node_mount *mount, const struct mount_inode *changed)
+{
+    /* Each write of a database comes here. */
+    if (mount->saves.passed == mount->inodes.saves_begun)
+        return;
+
+    REPLICA_LIST_EACH (struct mount_inode, inode, &mount->inodes.writable, among_writable)
+        if (inode != changed)
+            mount_marks_pass(mount, inode);
+
+    /* The file's own save goes on if its writer has closed only a duplicate. */
+    if (changed->save.rules.state != REPLICA_SAVE_HELD)
+        mount->saves.passed = mount->inodes.saves_begun;
+}
+
+/* Lock held. The next removal or commit looks for finished changes anyway. But a crash would undo the removals that are
+ * waiting, and abandon the saves that have been passed. So only these need an edit of their own. Returns whether they do. */
+static bool collect_finished(struct node_mount *mount, struct mount_inode *inode)
+{
+    if (inode->save.rules.has_finished) {
+        mount->saves.has_finished_change = true;
+        mount_marks_pass_others(mount, inode);
+    }
+    inode->save.rules.has_finished = false;
+
+    return mount->saves.has_passed || (mount->saves.has_finished_change && mount->saves.has_waiting_removals);
 }
 
 bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode)
 {
-    const bool releases = collect_finished(mount, &inode->save.rules);
-    return releases || (!inode->save.is_queued && is_view_behind(&inode->save.rules));
+    const bool is_urgent = collect_finished(mount, inode);
+    return is_urgent || (!inode->save.is_queued && is_view_behind(&inode->save.rules));
 }
 
 /* Lock held. Returns whether the view needs an edit. */
 static bool queue_if_due(struct node_mount *mount, struct mount_inode *inode)
 {
     struct mount_inode_save *save = &inode->save;
-    const bool releases = collect_finished(mount, &save->rules);
+    const bool is_urgent = collect_finished(mount, inode);
     if (!is_view_behind(&save->rules))
-        return releases || save->is_queued;
+        return is_urgent || save->is_queued;
 
-    if (!save->is_queued) {
-        save->is_queued = true;
-        inode->users++;
-        replica_list_append(&mount->unmarked, &save->among_unmarked);
-    }
+    enqueue(mount, inode);
     return true;
 }
 
@@ -52,6 +85,8 @@ static struct mount_inode *first_queued(struct node_mount *mount)
 {
     pthread_mutex_lock(&mount->inodes.lock);
     struct mount_inode *inode = REPLICA_ITEM(mount->unmarked.first, struct mount_inode, save.among_unmarked);
+    if (inode == NULL)
+        mount->saves.has_passed = false;
     pthread_mutex_unlock(&mount->inodes.lock);
     return inode;
 }
@@ -123,8 +158,12 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
 
     /* The mount's threads read marks only to find out whether a file that is opened was abandoned. A new file that
-     * its writer has closed cannot be, so they need no new picture for it. */
-    if (mark != REPLICA_VIEW_MARK_NONE || !save->rules.may_be_closed || save->rules.replaces)
+     * its writer has closed cannot be, so they need no new picture for it. Nor do they tell a passed file from others. */
+    const bool is_closed =
+        mark == REPLICA_VIEW_MARK_NONE && save->rules.may_be_closed && !save->rules.replaces;
+    const bool is_passed =
+        mark == REPLICA_VIEW_MARK_PASSED && save->rules.recorded == REPLICA_VIEW_MARK_UNFINISHED;
+    if (!is_closed && !is_passed)
         *concerns_readers = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 

@@ -14,6 +14,10 @@ void mount_marks_update(struct node_mount *mount, struct mount_inode *inode, fus
 /* Lock of inodes held. The first half of that, for a caller that has the lock anyway. Returns whether the second
  * half is due, which mount_marks_update then does. */
 bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode);
+/* Lock of inodes held. A finished change has passed the file's save, or the saves of all other files. The next edit writes
+ * their marks. */
+void mount_marks_pass(struct node_mount *mount, struct mount_inode *inode);
+void mount_marks_pass_others(struct node_mount *mount, const struct mount_inode *changed);
 /* In a step. Tells the view if a program has finished a change since the last call (replica/view_removals.h). */
 void mount_marks_release_removals(struct node_mount *mount, struct replica_view *view,
                                   struct replica_kv_batch *log);

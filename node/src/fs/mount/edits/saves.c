@@ -344,6 +344,17 @@ void mount_saves_note_write(const struct mount_change *change, const struct fuse
         mount_marks_update(mount, change->inode, NULL);
 }
 
+void mount_saves_note_refusal(const struct mount_change *change)
+{
+    struct node_mount *mount = change->mount;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    replica_save_refuse(&change->inode->save.rules, change->data != NULL, node_now_ms());
+    pthread_mutex_unlock(&mount->inodes.lock);
+
+    mount_marks_update(mount, change->inode, NULL);
+}
+
 void mount_saves_note_resize(struct node_mount *mount, struct mount_inode *inode)
 {
     struct replica_save *save = &inode->save.rules;
@@ -403,6 +414,32 @@ void mount_saves_note_move(fuse_req_t req, const struct mount_inode *inode, cons
     }
 
     mount_inodes_leave_writable(&mount->inodes, &files);
+}
+
+int mount_saves_pass(struct node_mount *mount, struct replica_path path, struct replica_view *view,
+                     struct replica_kv_batch *log)
+{
+    struct mount_writable files;
+    bool has_passed = false;
+
+    if (mount_inodes_hold_writable(&mount->inodes, &files) != 0)
+        return REPLICA_E_NOMEM;
+
+    for (size_t i = 0; i < files.n; i++) {
+        struct mount_inode_save save = read_save(mount, files.inodes[i]);
+
+        /* Most saves have been passed before, which the copy tells. A rename of the file itself passes nothing. */
+        if (!replica_save_pass(&save.rules) || is_at_or_below(mount, files.inodes[i], path))
+            continue;
+
+        pthread_mutex_lock(&mount->inodes.lock);
+        mount_marks_pass(mount, files.inodes[i]);
+        pthread_mutex_unlock(&mount->inodes.lock);
+        has_passed = true;
+    }
+
+    mount_inodes_leave_writable(&mount->inodes, &files);
+    return has_passed ? mount_marks_write(mount, view, log) : 0;
 }
 
 /* The commit writes the marks. A file without data is not saved yet, so its hold goes on, as after any commit. */
@@ -467,6 +504,14 @@ static enum mount_copy find_copy(struct node_mount *mount, const struct mount_in
     return mount_closer_find_copy(mount, inode, mount_handles_opening(mount, save->open).access, thread);
 }
 
+/* An empty file can be a note too, as touch(1) makes it. Its hold may end only after the close has returned. */
+static void pass_by_empty_file(struct node_mount *mount, const struct mount_inode *inode)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    mount_marks_pass_others(mount, inode);
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
 /* Abandons the file if the closer is its killed writer, and returns whether it was. */
 static bool note_kill(struct node_mount *mount, struct mount_inode *inode, uint64_t number,
                       struct mountd_closer closer)
@@ -509,6 +554,8 @@ static void note_close(struct node_mount *mount, const struct mount_handle *hand
 
     /* The process may have opened the file for a child, or for the program that it executes. */
     const bool is_unwritten = save.handle == 0 && save.rules.end == 0;
+    if (is_unwritten && closer.fate != MOUNTD_CLOSER_EXECUTES)
+        pass_by_empty_file(mount, inode);
     if (closer.fate == MOUNTD_CLOSER_EXECUTES ||
         (is_unwritten && (save.open != 0 || count_writers(mount, inode) == 1)))
         return;
@@ -603,8 +650,11 @@ bool mount_saves_note_shared_flush(fuse_req_t req, const struct mount_handle *ha
     /* The commit of an abandoned file sets it aside (shared_files.c). */
     const struct mountd_closer closer = mount_closer_examine(mount, thread, save.thread);
     enum shared_close outcome = CLOSE_COMMITS;
-    if (!note_kill(mount, inode, save.number, closer))
+    if (!note_kill(mount, inode, save.number, closer)) {
         outcome = judge_shared_close(mount, handle, &save, closer, thread);
+        if (outcome != CLOSE_IS_IGNORED && save.rules.end == 0)
+            pass_by_empty_file(mount, inode);
+    }
 
     if (outcome == CLOSE_ENDS_SAVE)
         end_judged_save(mount, inode, save.number);
@@ -722,8 +772,9 @@ bool mount_saves_is_spared(struct node_mount *mount, const struct mount_inode *i
 bool mount_saves_is_movable(struct node_mount *mount, const struct mount_inode *inode)
 {
     const struct mount_inode_save save = read_save(mount, inode);
-    return save.rules.state == REPLICA_SAVE_HELD && save.rules.recorded == REPLICA_VIEW_MARK_UNFINISHED &&
-           save.thread != 0;
+    const bool is_marked = save.rules.recorded == REPLICA_VIEW_MARK_UNFINISHED ||
+                           save.rules.recorded == REPLICA_VIEW_MARK_PASSED;
+    return save.rules.state == REPLICA_SAVE_HELD && is_marked && !save.rules.is_resumed && save.thread != 0;
 }
 
 bool mount_saves_is_abandoned(struct node_mount *mount, const struct mount_inode *inode)

@@ -38,12 +38,17 @@ void mount_saves_restore_appender(struct node_mount *mount, const struct mount_h
 void mount_saves_note_open(struct node_mount *mount, struct mount_inode *inode,
                            const struct fuse_file_info *info);
 void mount_saves_note_write(const struct mount_change *change, const struct fuse_file_info *info);
+/* The change has failed for lack of space. */
+void mount_saves_note_refusal(const struct mount_change *change);
 /* A truncation that begins no save. */
 void mount_saves_note_resize(struct node_mount *mount, struct mount_inode *inode);
 void mount_saves_note_fsync(struct node_mount *mount, struct mount_inode *inode);
 /* Not on the loop. The request renames or links `name` in that directory, or that file if name is NULL. This ends
  * the saves at or below it whose writer is the caller. */
 void mount_saves_note_move(fuse_req_t req, const struct mount_inode *inode, const char *name);
+/* In a step, before a name is made, moved or removed. That passes the saves elsewhere. Errors: CORRUPT, IO, NOMEM. */
+int mount_saves_pass(struct node_mount *mount, struct replica_path path, struct replica_view *view,
+                     struct replica_kv_batch *log);
 /* Loop only. The thread syncs the mount's root for its own files, which ends the saves that it has begun. */
 void mount_saves_note_own_sync(struct node_mount *mount, pid_t thread);
 /* In a shared mount: the file gets its first exclusive lock; and that lock is being released. The second is for the

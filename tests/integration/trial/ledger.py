@@ -23,6 +23,7 @@ class Save:
     data: bytes
     written: int = 0
     is_finished: bool = False
+    is_passed: bool = False  # It is a new file, and its job has removed another one during the save.
 
     def returned(self) -> bytes:
         return self.data[:self.written]

@@ -3,7 +3,8 @@
 1. A file that is being saved is held. No commit has a torn or half-written checkpoint. A finished checkpoint
    waits for no other file.
 2. A log is not held.
-3. A save that its writer does not end never replaces newer work, and ends in lost+found.
+3. A save that its writer does not end never replaces newer work, and ends in lost+found. A new file stays at its
+   path instead if its job went on to another change, as on a local disk.
 4. Another node reads every write that has returned, or a later version. Where Remora has not promised to publish
    it, the user may instead be told, by an exit code or by `remora status`.
 5. The same holds for a removal, unless only an unfinished save follows it, or its machine has lost power. Another
@@ -93,6 +94,8 @@ def find_missing_unfinished(ledger: Ledger, files: Files) -> Iterator[str]:
     for save in ledger.saves:
         if save.is_finished or save.written == 0 or is_set_aside(save.returned(), files):
             continue
+        if save.is_passed and files.get(save.path) == save.returned():
+            continue
         if not is_told(ledger, save.writer):
             yield f"{save.written} bytes of an unfinished {save.path} are not in lost+found"
 
@@ -118,7 +121,8 @@ def checkpoint_paths(ledger: Ledger) -> set[str]:
 
 
 def is_whole(ledger: Ledger, data: bytes) -> bool:
-    return any(save.is_finished and save.data == data for save in ledger.saves)
+    """Returns whether the data is all that a save will ever have, and may be published."""
+    return any((save.is_finished or save.is_passed) and save.returned() == data for save in ledger.saves)
 
 
 def find_torn(reader: Machine, ledger: Ledger) -> Iterator[str]:

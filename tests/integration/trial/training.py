@@ -109,6 +109,7 @@ class Training:
 
         new = self.job.begin_save(path)
         removal = self.job.remove(old)
+        new.is_passed = True
         if self.commits_by_itself and self.draw.random() < 0.5:
             self.oracle.check_removal(self.ledger, removal)
         return new

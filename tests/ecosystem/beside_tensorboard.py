@@ -63,7 +63,7 @@ def main() -> None:
             voter.cli("volume", "create", volume)
         voter.cli("put", "runs", "-", "last.pt", input=serialize(model))
 
-        with (under_run(worker, "runs", "commit=auto") as runs, under_run(worker, "clock", "commit=auto") as clock,
+        with (under_run(worker, "runs") as runs, under_run(worker, "clock") as clock,
               forked(train, runs, clock) as (process, job)):
             delays_s: list[float] = []
             while sum(delays_s) < DURATION_S:

@@ -16,11 +16,11 @@ CONTEXT.set_forkserver_preload(["torch_model"])
 
 
 @contextlib.contextmanager
-def under_run(node: remora.Node, volume: str, option: str) -> Iterator[str]:
+def under_run(node: remora.Node, volume: str, options: str = "") -> Iterator[str]:
     """Yields the path of a mount of `remora run`. Its program fails at the end of the block, as a launch script does
     whose job was killed."""
     place = f"{node.directory}/{node.name}-{volume}"
-    command = [remora.REMORA, "run", "-q", "-v", f"{volume}:{place}:{option}", "--", "sh", "-c", "echo $$; read line"]
+    command = [remora.REMORA, "run", "-q", "-v", f"{volume}:{place}{options}", "--", "sh", "-c", "echo $$; read line"]
 
     with subprocess.Popen(command, env={**os.environ, "REMORA_SOCKET": node.socket}, stdin=subprocess.PIPE,
                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as run:

@@ -18,7 +18,7 @@ from forked_jobs import CONTEXT, forked, read_step, under_run
 from preemptions import serialize
 from torch_model import TorchModel
 
-KILLS = {"commit=auto": 100, "shared": 50, "mount": 50}
+KILLS = {"run": 100, "shared": 50, "mount": 50}
 LIFE_S = 0.1  # That is enough for a few saves.
 
 
@@ -45,7 +45,7 @@ def train(test: Connection, directory: str, is_saving: Any) -> None:
 @contextlib.contextmanager
 def mounted(node: remora.Node, volume: str, mode: str) -> Iterator[str]:
     if mode != "mount":
-        with under_run(node, volume, mode) as directory:
+        with under_run(node, volume, ":shared" if mode == "shared" else "") as directory:
             yield directory
         return
 
@@ -56,7 +56,7 @@ def mounted(node: remora.Node, volume: str, mode: str) -> Iterator[str]:
 
 
 def kill_repeatedly(voter: remora.Node, workers: list[remora.Node], mode: str, seed: str) -> dict[str, int]:
-    volume, draw, model = mode.replace("=", "-"), random.Random(f"{seed} {mode}"), TorchModel()
+    volume, draw, model = mode, random.Random(f"{seed} {mode}"), TorchModel()
     voter.cli("volume", "create", volume)
     voter.cli("put", volume, "-", "last.pt", input=serialize(model))
     kills: collections.Counter[str] = collections.Counter()

@@ -51,10 +51,10 @@ def fetch_json(machine: Machine, path: str) -> Any:
 
 
 class Job:
-    def __init__(self, machine: Machine, mode: str, tracker: str, name: str) -> None:
+    def __init__(self, machine: Machine, options: str, tracker: str, name: str) -> None:
         self.stop_file = machine.shared / f"{name}.stop"
         program = f"{PYTHON} {SHARED}/track.py {tracker} {LOGS} {name} {SHARED}/{self.stop_file.name}"
-        self.process = start(machine, f"remora run -v runs:{RUNS}:{mode} -- {program}")
+        self.process = start(machine, f"remora run -v runs:{RUNS}{options} -- {program}")
 
     def wait_for_growth(self, read_curve: Callable[[], Curve]) -> None:
         """The second growth is of a file that the server has already read."""
@@ -89,7 +89,7 @@ def check_tensorboard(trainer: Machine, first: Machine, second: Machine) -> None
     start(first, f"{server} --load_fast true")
     start(second, f"remora run -v runs:{RUNS}:ro:follow -- {server} --load_fast false")
 
-    job = Job(trainer, "commit=auto", "tensorboard", "live")
+    job = Job(trainer, "", "tensorboard", "live")
     for machine in first, second:
         job.wait_for_growth(lambda: read_curve(machine))
 
@@ -119,7 +119,7 @@ def check_mlflow(trainer: Machine, watcher: Machine, second_trainer: Machine) ->
         model = fetch(watcher, f"get-artifact?run_id={find_run(name)}&path=model.txt")
         assert model == f"the model of {name}", model
 
-    logged = Job(trainer, "commit=auto", "mlflow", "earlier").finish()
+    logged = Job(trainer, "", "mlflow", "earlier").finish()
 
     # Without its background jobs and further workers, the server starts in a fraction of the time.
     server = f"{PYTHON} -m mlflow server --backend-store-uri sqlite:///{LOGS}/mlflow.db --port {PORT}"
@@ -128,7 +128,7 @@ def check_mlflow(trainer: Machine, watcher: Machine, second_trainer: Machine) ->
     wait_for("the server does not start", lambda: fetch(watcher, "health"))
     assert_complete("earlier", logged)
 
-    job = Job(second_trainer, "shared", "mlflow", "live")
+    job = Job(second_trainer, ":shared", "mlflow", "live")
     job.wait_for_growth(lambda: read_curve("live"))
     assert_complete("live", job.finish())
 

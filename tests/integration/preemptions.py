@@ -235,7 +235,7 @@ class Lane:
             return
 
         # The job joins the run's mount through /proc, so that it can be forked with its framework loaded.
-        command = [remora.REMORA, "run", "-v", f"{self.volume}:{place}:commit=auto", "--", "sh", "-c", "echo $$; read line"]
+        command = [remora.REMORA, "run", "-v", f"{self.volume}:{place}", "--", "sh", "-c", "echo $$; read line"]
         with subprocess.Popen(command, env={**os.environ, "REMORA_SOCKET": node.socket}, stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as run:
             def fail_program() -> None:

@@ -26,7 +26,7 @@ class Views(remora.AloneTest):
     def fail_run(self, text):
         """A program that writes f, or removes it if there is no text, and fails; the label of what it leaves."""
         does = f"echo {text} > {self.at}/run/f" if text else f"rm {self.at}/run/f"
-        self.node.cli("run", "-v", f"weights:{self.at}/run", "--", "sh", "-c", f"{does}; exit 1", check=1)
+        self.node.cli("run", "-v", f"weights:{self.at}/run:commit=success", "--", "sh", "-c", f"{does}; exit 1", check=1)
         return next(line.split("--label ")[1] for line in self.node.cli("discard").stdout.decode().splitlines() if "--label run-" in line)
 
     def test_only_views_in_which_somebody_works_count(self):

@@ -67,14 +67,14 @@ class Examples(unittest.TestCase):
         first, second = self.cluster.nodes
         place = self.place("run")
         first.cli("volume", "create", "runs")
-        training = example(first, place, "train.py", "--epochs", "1000000", volume=f"runs:{place}:commit=auto", start_new_session=True)
+        training = example(first, place, "train.py", "--epochs", "1000000", volume=f"runs:{place}", start_new_session=True)
         with training:
             for line in training.stdout:
                 if line.startswith("epoch 3:"):
                     break
             os.killpg(training.pid, signal.SIGKILL)
             last = sum(line.startswith("epoch ") for line in training.stdout) + 3  # printed once it was committed
-        lines = output_of(example(second, place, "train.py", "--epochs", str(last + 5), volume=f"runs:{place}:commit=auto")).splitlines()
+        lines = output_of(example(second, place, "train.py", "--epochs", str(last + 5), volume=f"runs:{place}")).splitlines()
         self.assertIn(lines[0], (f"going on after epoch {last}", f"going on after epoch {last + 1}"))
         self.assertTrue(lines[-1].startswith(f"epoch {last + 5}: y = "))
 
@@ -89,15 +89,12 @@ class Examples(unittest.TestCase):
 
 
 class Training(unittest.TestCase):
-    def test_each_run_of_a_training_program_chooses_how_it_commits(self):
-        """By default, a preempted run would publish nothing. Only train_distributed.py makes its own commits."""
+    def test_only_a_job_with_group_commits_chooses_how_its_run_commits(self):
         pages = [pathlib.Path(DOCS, "../README.md"), *pathlib.Path(DOCS).rglob("*.md")]
         commands = [command for page in pages for command in re.findall(r"remora run (-v .*?) -- .*\b(train\w*)\.py", page.read_text(encoding="utf-8"))]
         self.assertGreater(len(commands), 5)
         for command, program in commands:
-            modes = "commit=success" if program == "train_distributed" else "ro|scratch|shared|commit=auto"
-            for volume in re.findall(r"-v (\S+)", command):
-                self.assertRegex(volume, rf":({modes})\b")
+            self.assertEqual(re.findall(r":commit=(\w+)", command), ["success"] if program == "train_distributed" else [])
 
 
 class FirstClient(unittest.TestCase):

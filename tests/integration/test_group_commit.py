@@ -280,11 +280,11 @@ class Mounts(GroupTest):
         node, top = self.nodes[1], os.path.join(self.nodes[1].directory, self.volume)
         commit = f"{remora.REMORA} commit {top}"
         fail = f"echo 0 >{top}/shard; {commit} --group g --size 2 --rank 0 --timeout 3"
-        result = node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "sh", "-c", f"{fail}; exit 0", check=1)
+        result = node.cli("run", "-v", f"{self.volume}:{top}:commit=success", "--label", "job", "--", "sh", "-c", f"{fail}; exit 0", check=1)
         self.assertIn(b"may be an incomplete checkpoint", result.stderr)
-        node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "true", check=1)
+        node.cli("run", "-v", f"{self.volume}:{top}:commit=success", "--label", "job", "--", "true", check=1)
         self.assertEqual(self.commits(), [])
-        node.cli("run", "-v", f"{self.volume}:{top}", "--label", "job", "--", "sh", "-c", f"{fail}; {commit}; echo >{top}/log")
+        node.cli("run", "-v", f"{self.volume}:{top}:commit=success", "--label", "job", "--", "sh", "-c", f"{fail}; {commit}; echo >{top}/log")
         self.assertEqual(len(self.commits()), 2)
 
     def test_a_reload_keeps_the_order_of_directories_by_mtime(self):

@@ -130,7 +130,7 @@ class SharedLog(unittest.TestCase):
 
         rival = shlex.join([remora.REMORA, "--socket", self.voter.socket, "put", "--force", volume, "-", "/log"])
         job = f"cd {top} && printf new >last.pt && {script} && echo rival | {rival} && exit 143"
-        self.node.cli("run", "-v", f"{volume}:{top}:commit=auto", "--", "sh", "-c", job, check=143)
+        self.node.cli("run", "-v", f"{volume}:{top}", "--", "sh", "-c", job, check=143)
 
         wait_for("nothing is set aside", lambda: b"lost+found" in self.voter.cli("ls", volume).stdout)
         self.assertEqual(self.voter.cli("cat", volume, "/log").stdout, b"rival\n")
@@ -247,7 +247,7 @@ class KilledRun(unittest.TestCase):
 
         top = f"{cluster.directory}/top"
         script = f"cd {top}; exec 3>>log; echo 1 >&3; printf old >model; echo saved; read -r line"
-        command = node.program, "--socket", node.socket, "run", "-v", f"v:{top}:create:commit=auto", "--", "sh", "-c", script
+        command = node.program, "--socket", node.socket, "run", "-v", f"v:{top}:create", "--", "sh", "-c", script
         job = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True))
         self.assertEqual(job.stdout.readline(), b"saved\n")
 

@@ -101,7 +101,7 @@ class Cutoff(unittest.TestCase):
     def test_the_same_holds_under_remora_run(self) -> None:
         self.start()
         top = f"{self.node.directory}/place"
-        run = self.node.program, "--socket", self.node.socket, "run", "-v", f"v:{top}:commit=auto", "--"
+        run = self.node.program, "--socket", self.node.socket, "run", "-v", f"v:{top}", "--"
         self.begin_save(top, *run)
 
         self.assertEqual(self.node.stop(), 0)

@@ -320,6 +320,8 @@ os.kill(os.getpid(), 9)
         self.assertEqual(self.published("model"), GOOD)
 
 
+OPTIONS = {"plain": "", "success": ":commit=success", "shared": ":shared"}
+
 # Scripts that begin to save a file in the directory $0. The first then gets a signal; the second stays in the background.
 KILLED_SAVE = """sh -c 'exec >"$0/{}"; printf "\\0half"; kill -{} $$' "$0\""""
 STALLED_SAVE = """(sh -c 'exec 3>&1 >"$0/{}" 2>&-; printf "\\0half"; exec sleep 600 3>&-' "$0" &) | cat"""
@@ -328,12 +330,12 @@ STALLED_SAVE = """(sh -c 'exec 3>&1 >"$0/{}" 2>&-; printf "\\0half"; exec sleep 
 class Run(Saving):
     def run_script(self, mode: str, script: str, prefix: Sequence[str] = ()) -> subprocess.CompletedProcess:
         place = f"{self.top}-run"
-        run = remora.REMORA, "run", "-v", f"v:{place}:{mode}", "--", "sh", "-c", script, place
+        run = remora.REMORA, "run", "-v", f"v:{place}" + OPTIONS[mode], "--", "sh", "-c", script, place
         environment = os.environ | {"REMORA_SOCKET": self.node.socket, "LSAN_OPTIONS": "detect_leaks=0"}  # The leak check needs ptrace.
         return subprocess.run([*prefix, *run], env=environment, capture_output=True, timeout=120 * remora.SLOW, check=False)
 
     def test_a_killed_job_keeps_its_checkpoint_and_says_where_the_rest_is(self) -> None:
-        for mode in "commit=auto", "shared":
+        for mode in "plain", "shared":
             self.commit_good(mode)
             failed = self.run_script(mode, f'exec >"$0/{mode}"; printf "\\0half"; kill -9 $$')
 
@@ -343,7 +345,7 @@ class Run(Saving):
             self.assertNotIn(b"were moved to", self.run_script(mode, "true").stderr)
 
     def test_a_job_that_succeeds_publishes_the_new_file_of_a_killed_program(self) -> None:
-        for mode in "commit=success", "commit=auto":
+        for mode in "success", "plain":
             done = self.run_script(mode, KILLED_SAVE.format(mode, "TERM") + "; true")
             self.assertEqual((done.returncode, self.published(mode)), (0, b"\0half"))
             self.assertIn(f"{mode} is published as far as it was written".encode(), done.stderr)
@@ -354,7 +356,7 @@ class Run(Saving):
         without_proc = "unshare", "--mount", "sh", "-c", 'mount -t tmpfs none /proc && exec "$@"', "-"
 
         for name, prefix in ("seen", slowly), ("hidden", (*slowly, *without_proc)):
-            done = self.run_script("commit=auto", KILLED_SAVE.format(name, "KILL") + "; true", prefix)
+            done = self.run_script("plain", KILLED_SAVE.format(name, "KILL") + "; true", prefix)
             self.assertEqual((done.returncode, self.published(name)), (0, b"\0half"), done.stderr)
 
     def test_without_a_quorum_the_changes_are_left_to_the_node(self) -> None:
@@ -362,13 +364,13 @@ class Run(Saving):
         script = f'kill -STOP {self.voter.process.pid}; printf whole >"$0/late"'
         self.addCleanup(self.voter.resume)
 
-        done = self.node.cli("run", "--timeout", "3", "-v", f"v:{place}:commit=auto", "--", "sh", "-c", script, place, check=3)
+        done = self.node.cli("run", "--timeout", "3", "-v", f"v:{place}", "--", "sh", "-c", script, place, check=3)
         self.assertIn(b"the node commits them as soon as it can", done.stderr)
         self.voter.resume()
         self.wait_published("late", b"whole")
 
     def test_a_pipeline_does_not_hide_the_kill_of_a_replacement(self) -> None:
-        for mode, how in itertools.product(("commit=success", "commit=auto", "shared"), ("KILL", "TERM", "HUP")):
+        for mode, how in itertools.product(("success", "plain", "shared"), ("KILL", "TERM", "HUP")):
             name = f"{mode}-{how}"
             self.commit_good(name)
             done = self.run_script(mode, KILLED_SAVE.format(name, how) + " | tee /dev/null")
@@ -378,11 +380,11 @@ class Run(Saving):
 
     def test_a_killed_program_s_new_file_replaces_nothing_by_a_rename(self) -> None:
         self.commit_good("model")
-        done = self.run_script("commit=auto", KILLED_SAVE.format("new", "TERM") + '; mv "$0/new" "$0/model"')
+        done = self.run_script("plain", KILLED_SAVE.format("new", "TERM") + '; mv "$0/new" "$0/model"')
         self.assertEqual((done.returncode, self.published("model")), (1, GOOD))
 
     def test_a_job_succeeds_if_it_repeats_its_save(self) -> None:
-        for mode in "commit=auto", "shared":
+        for mode in "plain", "shared":
             self.commit_good(mode)
             self.assertEqual(self.run_script(mode, KILLED_SAVE.format(mode, "KILL") + f'; printf whole >"$0/{mode}"').returncode, 0)
             self.assertEqual(self.published(mode), b"whole")
@@ -392,7 +394,7 @@ class Run(Saving):
         self.commit_good("model")
         container = "unshare", "--pid", "--fork", "--mount-proc"
 
-        for mode, (name, code) in itertools.product(("commit=success", "commit=auto"), (("model", 1), ("new", 0))):
+        for mode, (name, code) in itertools.product(("success", "plain"), (("model", 1), ("new", 0))):
             done = self.run_script(mode, f'printf whole >"$0/{mode}-{name}"; ' + STALLED_SAVE.format(name), container)
 
             self.assertEqual(done.returncode, code, done.stderr)

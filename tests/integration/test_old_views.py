@@ -147,9 +147,9 @@ class OldViews(Following):
         place = os.path.join(self.cache.directory, "place")
         mounts = self.cache.program, "--socket", self.cache.socket, "mounts"
 
-        self.assertIn("rw, success", output(self.cache, "run", "-v", f"{self.v}:{place}", "--", *mounts))
-        self.assertIn("rw, auto", output(self.cache, "run", "-v", f"{self.v}:{place}:commit=auto", "--", *mounts))
-        self.assertRegex(output(self.cache, "run", "-v", f"{self.v}:{place}", "--", *mounts, "--json"), '"commit": ?"manual"')
+        self.assertIn("rw, success", output(self.cache, "run", "-v", f"{self.v}:{place}:commit=success", "--", *mounts))
+        self.assertIn("rw, auto", output(self.cache, "run", "-v", f"{self.v}:{place}", "--", *mounts))
+        self.assertRegex(output(self.cache, "run", "-v", f"{self.v}:{place}:commit=success", "--", *mounts, "--json"), '"commit": ?"manual"')
 
 
 if __name__ == "__main__":

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import unittest
 
@@ -50,12 +51,12 @@ class Advice(unittest.TestCase):
         return next(f"v@{commit['commit']}" for commit in self.log() if not commit["background"])
 
     def run_script(self, mode: str, script: str) -> bytes:
-        words = "run", "-v", f"v:{self.place}:{mode}", "--", "sh", "-c", script, f"{self.place}/model"
+        words = "run", "-v", f"v:{self.place}{mode}", "--", "sh", "-c", script, f"{self.place}/model"
         return self.node.cli(*words, check=None).stderr
 
     def begin_stalled_save(self, mode: str, *options: str) -> subprocess.Popen:
         self.node.cli("put", "v", "-", "/model", input=GOOD)
-        words = "run", *options, "-v", f"v:{self.place}:{mode}", "--", "sh", "-c", STALLED_SAVE, f"{self.place}/model"
+        words = "run", *options, "-v", f"v:{self.place}{mode}", "--", "sh", "-c", STALLED_SAVE, f"{self.place}/model"
         run = self.enterContext(subprocess.Popen([self.node.program, "--socket", self.node.socket, *words], stdin=subprocess.PIPE,
                                                  stdout=subprocess.PIPE, stderr=subprocess.PIPE))
         self.assertEqual(run.stdout.readline(), b"saving\n")
@@ -123,7 +124,7 @@ class Advice(unittest.TestCase):
 
     def test_a_failed_run_names_its_last_explicit_commit(self) -> None:
         commit = f"{self.node.program} commit {self.place}"
-        said = self.run_script("commit=auto", f'printf good >"$0"; {commit}; exec >"$0"; printf "\\0half"; exit 1')
+        said = self.run_script("", f'printf good >"$0"; {commit}; exec >"$0"; printf "\\0half"; exit 1')
         self.assertEqual(self.published("model"), HALF)
         self.assertNotIn(b"v@COMMIT", said)
         self.assertNotIn(b"were moved to", said)
@@ -131,19 +132,28 @@ class Advice(unittest.TestCase):
         self.voter.cli("restore", self.suggested_version(said), "/")
         self.assertEqual(self.published("model"), b"good")
 
-    def test_a_run_without_an_explicit_commit_is_not_undone(self) -> None:
-        self.node.cli("put", "v", "-", "/model", input=OLD)
-        self.assertNotIn(b"remora restore", self.run_script("commit=auto", "exit 1"))
+    def test_a_failed_run_prints_the_commands_that_restore_the_files_which_it_replaced_last(self) -> None:
+        """The log's commit comes after the checkpoint's, and another job on this node commits in between."""
+        for options, top in ("", ""), (":shared", ""), (":sub=job 7", "job 7/"):
+            for name in "model", "log", "theirs":
+                self.node.cli("put", "--force", "v", "-", f"/{top}{name}", input=GOOD)
+            program = self.node.program
+            script = f"""printf "\\0half" >"$0"; echo | tee "$0-new{options}"
+                until [ "$({program} cat v '{top}model' | wc -c)" = 5 ]; do sleep 0.1; done
+                {'' if options == ':shared' else f"echo | {program} put -q --force v - '/{top}theirs'"}
+                echo line >>"{self.place}/log"; exit 1"""
 
-        said = self.run_script("commit=auto", 'printf good >"$0"; exit 1')
-        self.assertEqual(re.findall(rb"`remora restore (\S+)", said), [b"v@COMMIT"])
+            commands = [shlex.split(words) for words in re.findall(r"`remora (restore \S+ \S*/.*)`", self.run_script(options, script).decode())]
+            self.assertEqual([words[2] for words in commands], [f"/{top}log", f"/{top}model"])
+            for _ in range(2):
+                self.voter.cli(*commands[1])
+                self.assertEqual(self.published(f"{top}model"), GOOD)
 
-    def test_a_shared_run_names_no_commit(self) -> None:
-        said = self.run_script("shared", 'exec >"$0"; printf "\\0half"; kill -9 $$')
-        self.assertIn(b"`remora restore v@COMMIT PATH`", said)
+    def test_a_run_that_has_replaced_nothing_suggests_no_restore(self) -> None:
+        self.assertNotIn(b"remora restore", self.run_script("", 'printf new >"$0"; exit 1'))
 
     def test_a_run_says_where_a_stopped_node_has_put_the_unfinished_file(self) -> None:
-        run = self.begin_stalled_save("commit=auto")
+        run = self.begin_stalled_save("")
         self.node.stop()
         self.node.start().wait_cluster()
         said = run.communicate()[1]
@@ -152,7 +162,7 @@ class Advice(unittest.TestCase):
         self.assertEqual((self.published("model"), self.published(f"{directory}/model")), (GOOD, HALF))
 
     def test_a_shared_run_that_outlives_its_node_suggests_no_commit(self) -> None:
-        run = self.begin_stalled_save("shared", "--timeout", "8")  # It also limits the start of the run.
+        run = self.begin_stalled_save(":shared", "--timeout", "8")  # It also limits the start of the run.
         self.node.stop()
         said = run.communicate()[1]
         self.assertIn(b"lost+found-", said)
@@ -169,15 +179,15 @@ class Advice(unittest.TestCase):
             view = api.call("view.open", volume="v", label="run-killed", auto=True)["view"]
             api.call("fs.mkdir", view=view, path="unpublished")
 
-            said = self.run_script("commit=auto", "true")
+            said = self.run_script("", "true")
             self.assertIn(b"the node will publish them", said)
             self.assertNotIn(b"--label", said)
 
             api.call("view.hold", view=view, hold=True)
-            self.assertIn(b"--label run-killed", self.run_script("commit=auto", "true"))
+            self.assertIn(b"--label run-killed", self.run_script("", "true"))
 
     def test_kept_changes_may_be_half_written(self) -> None:
-        self.assertIn(b"including any half-written file", self.run_script("commit=success", 'printf half >"$0"; exit 1'))
+        self.assertIn(b"including any half-written file", self.run_script(":commit=success", 'printf half >"$0"; exit 1'))
 
     def test_a_mount_creates_its_parents_and_points_out_an_option(self) -> None:
         directory = f"{self.place}/p/d:shared"
@@ -191,7 +201,7 @@ class Advice(unittest.TestCase):
 
 class Usage(unittest.TestCase):
     def test_the_flags_of_mount_point_to_the_words_of_run(self) -> None:
-        for flags, word in (("--commit", "auto"), b"VOL:DIR:commit=auto"), (("--shared",), b"VOL:DIR:shared"):
+        for flags, word in (("--commit", "auto"), b"VOL:DIR:commit=MODE"), (("--shared",), b"VOL:DIR:shared"):
             refused = remora.run("run", *flags, "-v", "v:/d", "--", "true")
             self.assertEqual(refused.returncode, 2)
             self.assertIn(word, refused.stderr)

@@ -1,9 +1,7 @@
 """remora run: a program with volumes at the paths that it expects."""
-import contextlib
 import itertools
 import os
 import re
-import select
 import shlex
 import shutil
 import signal
@@ -12,7 +10,8 @@ import unittest
 
 from mountd import OPEN_FUSE
 from mounting import FUSE
-from remora import REMORA, SLOW, Alone, free_ports, Node, scratch
+from releases import PREVIOUS, needs_previous
+from remora import REMORA, SLOW, Alone, free_ports, Node, scratch, wait_for
 
 USER = 1000  # an ordinary user; there need be no name for the number
 
@@ -87,68 +86,97 @@ class Running(unittest.TestCase):
             node.cli("volume", "create", "v")
             job = {"WORLD_SIZE": "16", "LOCAL_WORLD_SIZE": "8"}
             self.assertIn(b"spans several machines", node.cli("run", "-v", f"v:{place}", "--", "true", env=job).stderr)
-            result = node.cli("run", "-v", f"v:{place}:commit=auto", "--", REMORA, "mounts", env=job)
-            self.assertEqual((b"rw, auto" in result.stdout, result.stderr), (True, b""))
+            result = node.cli("run", "-v", f"v:{place}:commit=success", "--", REMORA, "mounts", env=job)
+            self.assertEqual((b"rw, success" in result.stdout, result.stderr), (True, b""))
             inner = f"{REMORA} run -v v:{place}-2 -- true"  # The outer run's changes are no leftovers while it runs.
-            result = node.cli("run", "-v", f"v:{place}", "--label", "job", "--", "sh", "-c", f"echo 1 >{place}/f; {inner}; exit 7", check=7)
+            result = node.cli("run", "-v", f"v:{place}:commit=success", "--label", "job", "--", "sh", "-c", f"echo 1 >{place}/f; {inner}; exit 7", check=7)
             self.assertNotIn(b"earlier run", result.stderr)
             self.assertIn(b"1 earlier run, which this run does not see\n  `remora run --label job", node.cli("run", "-v", f"v:{place}", "--", "true").stderr)
             self.assertNotIn(b"earlier run", node.cli("run", "-v", f"v:{place}", "--label", "job", "--", "true").stderr)
 
-    def test_a_failed_program_publishes_nothing_and_can_be_taken_up_again(self):
+    def test_in_the_mode_success_a_failed_program_publishes_nothing_and_can_be_resumed(self):
         with Alone() as node:
             place = os.path.join(node.directory, "place")
             os.mkdir(place)
             node.cli("volume", "create", "v")
-            result = node.cli("run", "-v", f"v:{place}", "--", "sh", "-c", f"echo half > {place}/f; exit 7", check=7)
+            result = node.cli("run", "-v", f"v:{place}:commit=success", "--", "sh", "-c", f"echo half > {place}/f; exit 7", check=7)
             last = result.stderr.decode().splitlines()[-1]
             (view,) = self.views(node)
             self.assertIn(f"--label {view['label']}", last)
             node.cli("cat", "v", "/f", check=1)
-            node.cli("run", "--label", view["label"], "-v", f"v:{place}", "--", "sh", "-c", f"echo whole >> {place}/f")
+
+            # The label keeps its mode, also without the option.
+            resume = "run", "--label", view["label"], "-v", f"v:{place}", "--"
+            self.assertIn(b"continues in that mode", node.cli(*resume, "false", check=1).stderr)
+            node.cli("cat", "v", "/f", check=1)
+            node.cli(*resume, "sh", "-c", f"echo whole >> {place}/f")
             self.assertEqual(read(node, "/f"), b"half\nwhole\n")
             self.assertEqual(self.views(node), [])
 
-            node.cli("run", "-v", f"v:{place}", "--", "sh", "-c", f"rm {place}/f; kill -9 $$", check=128 + signal.SIGKILL)
+            node.cli("run", "-v", f"v:{place}:commit=success", "--", "sh", "-c", f"rm {place}/f; kill -9 $$", check=128 + signal.SIGKILL)
             (view,) = self.views(node)
             node.cli("discard", "v", "--label", view["label"], "-y")
             self.assertEqual((self.views(node), read(node, "/f")), ([], b"half\nwhole\n"))
 
-    def test_closed_files_that_wait_without_a_chosen_mode_are_mentioned_once(self):
-        """The runs that must stay silent save first, so their time has come when the last one gets its notice."""
-        def start(name, option, script):
-            words = [REMORA, "--socket", node.socket, "run", "-v", f"v:{node.directory}/{name}{option}", "--", "sh", "-c",
-                     f"cd {node.directory}/{name}; {script}; echo saved; read _; exit 9"]
-            run = stack.enter_context(subprocess.Popen(words, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0))
-            self.assertEqual(run.stdout.readline(), b"saved\n")
-            return run
+    def test_a_preempted_job_leaves_its_checkpoints_to_the_retry(self):
+        """The first arrives while the job runs, and the second is saved after the signal."""
+        with Alone("--background-commit", "1") as node:
+            place = os.path.join(node.directory, "place")
+            script = f"trap 'echo 2 >{place}/last; exit 143' TERM; echo 1 >{place}/first; while :; do sleep 0.05; done"
+            with subprocess.Popen([REMORA, "--socket", node.socket, "run", "-q", "-v", f"v:{place}:create", "--", "sh", "-c", script]) as run:
+                try:
+                    wait_for("the checkpoint is not published", lambda: node.cli("cat", "v", "/first", check=None).stdout == b"1\n")
+                finally:
+                    run.terminate()
 
-        with Alone() as node, contextlib.ExitStack() as stack:
-            node.cli("volume", "create", "v")
-            silent = [start("success", ":commit=success", "echo >success"), start("auto", ":commit=auto", "echo >auto"),
-                      start("log", "", "exec 3>log; echo >&3"), start("committed", "", f"echo >committed; {REMORA} -q commit .")]
-            told = start("default", "", "echo >checkpoint")
+            self.assertEqual((run.returncode, self.views(node)), (143, []))
+            self.assertEqual(node.cli("run", "-v", f"v:{place}", "--", "cat", f"{place}/last").stdout, b"2\n")
 
-            line = b"the latest commit of v lacks"  # A run begins by naming the changes of the others.
-            while b"the latest commit of v" in line:
-                self.assertTrue(select.select([told.stderr], [], [], 60 * SLOW)[0], "there is no notice")
-                line = told.stderr.readline()
-            self.assertRegex(line, b"only on this machine.*:commit=auto")
+    def test_a_program_that_fails_during_a_hold_publishes_none_of_its_files(self):
+        with Alone() as node:
+            place = os.path.join(node.directory, "place")
+            for code, listed in (7, b""), (0, b"shard\n"):
+                script = f"{REMORA} hold {place}; echo 1 >{place}/shard; exit {code}"
+                said = node.cli("run", "-v", f"v:{place}:create", "--", "sh", "-c", script, check=code).stderr
+                self.assertEqual((node.cli("ls", "v").stdout, b"are kept on this node" in said), (listed, code != 0))
 
-            for run in told, *silent:
-                self.assertNotIn(b"only on this machine", run.communicate()[1])
-                self.assertEqual(run.returncode, 9)
-            self.assertEqual(node.cli("ls", "v").stdout.split(), [b"auto", b"committed"])
-            node.cli("run", "-v", f"v:{node.directory}/done:commit=success", "--", "touch", f"{node.directory}/done/f")
-            self.assertEqual(read(node, "/f"), b"")
+    def test_a_group_or_conditional_commit_names_the_mode_that_it_needs(self):
+        with Alone() as node:
+            place = os.path.join(node.directory, "place")
+            for options in ("--if-unchanged",), ("--group", "g", "--size", "1", "--rank", "0"):
+                commit = "--", REMORA, "commit", place, *options
+                self.assertIn(b"`:commit=success`", node.cli("run", "-v", f"v:{place}:create", *commit, check=2).stderr)
+                node.cli("run", "-v", f"v:{place}:commit=success", *commit)
             self.assertIn(b"commit=success needs", node.cli("node", "--mount", "v:/mnt:commit=success", check=2).stderr)
+
+    @needs_previous
+    def test_a_run_of_the_previous_release_keeps_its_mode_through_an_upgrade(self):
+        with Alone("--background-commit", "3600") as node:
+            place = os.path.join(node.directory, "place")
+            node.kill()
+            node.program = PREVIOUS
+            node.start().wait_cluster()
+
+            words = "run", "--label", "job", "-v", f"v:{place}:create", "--", "sh", "-c"
+            with subprocess.Popen([PREVIOUS, "--socket", node.socket, *words, f"echo 1 >{place}/f; echo ready; read _; exit 7"],
+                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as run:
+                self.assertEqual(run.stdout.readline(), b"ready\n")
+                node.kill()
+                node.program = REMORA
+                node.start().wait_cluster()
+                with node.api() as api:
+                    api.call("node.commit_now")
+            self.assertEqual((run.returncode, node.cli("ls", "v").stdout), (7, b""))
+
+            node.cli(*words, f"echo 2 >>{place}/f")
+            self.assertEqual(read(node, "/f"), b"1\n2\n")
 
     def test_who_commits_a_volume_learns_which_run_had_written_it(self):
         """The first line, standard output and the exit code are as scripts know them."""
         with Alone() as node:
             node.cli("volume", "create", "v")
             place = os.path.join(node.directory, "place")
-            fail = ("run", "-v", f"v:{place}", "--", "sh", "-c", f"date +%N > {place}/f; exit 1")
+            fail = ("run", "-v", f"v:{place}:commit=success", "--", "sh", "-c", f"date +%N > {place}/f; exit 1")
             node.cli(*fail, check=1)
             (view,) = self.views(node)
             result = node.cli("commit", "v")
@@ -195,7 +223,7 @@ class Running(unittest.TestCase):
         with Alone() as node:
             place = os.path.join(node.directory, "place")
             node.cli("volume", "create", "v")
-            process = subprocess.Popen([REMORA, "run", "-v", f"v:{place}", "--", "sh", "-c", f"echo data > {place}/f; echo ready; read go; exit 0"],
+            process = subprocess.Popen([REMORA, "run", "-v", f"v:{place}:commit=success", "--", "sh", "-c", f"echo data > {place}/f; echo ready; read go; exit 0"],
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
                                        env={**os.environ, "REMORA_SOCKET": node.socket})
             with process:
@@ -265,7 +293,7 @@ class Running(unittest.TestCase):
             for words, variables in (["--socket", name], {}), ([], {"REMORA_SOCKET": name}):
                 environment = {key: value for key, value in os.environ.items() if key != "REMORA_SOCKET"}
                 script = f"cd {place} && echo {len(words)} > f && {os.path.abspath(REMORA)} commit . && exit 9"
-                result = subprocess.run([os.path.abspath(REMORA), "run", *words, "-v", f"v:{place}", "--", "sh", "-c", script],
+                result = subprocess.run([os.path.abspath(REMORA), "run", *words, "-v", f"v:{place}:commit=success", "--", "sh", "-c", script],
                                         cwd=os.path.dirname(node.socket), env={**environment, **variables}, capture_output=True, timeout=60 * SLOW)
                 self.assertEqual(result.returncode, 9, result.stderr)
                 self.assertEqual(read(node, "/f"), b"%d\n" % len(words))

@@ -70,9 +70,9 @@ class Stragglers(unittest.TestCase):
             os.chmod(node.directory, 0o755)
             for i, launcher in enumerate(LAUNCHERS):
                 with self.subTest(launcher):
-                    job, mode = Job(node.directory, i), ("commit=auto", "shared")[i % 2]
+                    job, mode = Job(node.directory, i), ("", ":shared")[i % 2]
                     script = job.script(launcher, f"echo early >{job.place}/early")
-                    said = node.cli("run", "-v", f"v{i}:{job.place}:create:{mode}", "--", "sh", "-c", script).stderr
+                    said = node.cli("run", "-v", f"v{i}:{job.place}:create{mode}", "--", "sh", "-c", script).stderr
                     self.assertRegex(said, rb"\(process \d+\).* still running")
                     self.assertEqual(read(node, f"v{i}", "/early"), b"early\n")
 
@@ -85,7 +85,7 @@ class Stragglers(unittest.TestCase):
         with Alone() as node:
             for code, early in (0, b"early\n"), (7, b""):
                 job, volume = Job(node.directory, code), f"v{code}"
-                run = ("run", "--label", "job", "-v", f"{volume}:{job.place}:create", "--")
+                run = ("run", "--label", "job", "-v", f"{volume}:{job.place}:create:commit=success", "--")
                 said = node.cli(*run, "sh", "-c", job.script(then=f"echo early >{job.place}/early; exit {code}"), check=code).stderr
                 self.assertIn(f"remora commit {volume} --label job".encode(), said)
                 self.assertEqual(read(node, volume, "/early"), early)
@@ -123,7 +123,7 @@ class Stragglers(unittest.TestCase):
         with Alone() as node:
             job = Job(node.directory, "job")
             script = f"trap '' TERM; kill -9 $PPID; exec {job.words}"
-            node.cli("run", "-v", f"v:{job.place}:create:commit=auto", "--", "sh", "-c", script, check=-signal.SIGKILL)
+            node.cli("run", "-v", f"v:{job.place}:create", "--", "sh", "-c", script, check=-signal.SIGKILL)
             node.cli("run", "-v", f"v:{job.place}", "--", "true")
 
             job.save()
@@ -143,7 +143,7 @@ class Stragglers(unittest.TestCase):
             node.wait_cluster()
 
             job = Job(directory, "job")
-            run = [program, "run", "-v", f"v:{job.place}:create:commit=auto", "--", "sh", "-c", job.script("setsid")]
+            run = [program, "run", "-v", f"v:{job.place}:create", "--", "sh", "-c", job.script("setsid")]
             result = subprocess.run(["unshare", "-m", "sh", "-c", OPEN_FUSE, directory, *user, *run], cwd=directory,
                                     env={**os.environ, "REMORA_SOCKET": node.socket}, capture_output=True, timeout=60 * SLOW)
             self.assertEqual((result.returncode, b"still running" in result.stderr), (0, True), result.stderr)

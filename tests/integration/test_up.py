@@ -280,7 +280,7 @@ class Mounts(MachineTest):
 
     def test_down_refuses_to_strand_changes_and_force_keeps_them(self) -> None:
         self.sh("remora mount v manual --commit manual; echo 1 >manual/a")
-        self.sh("remora run --label failed -v v:private -- sh -c 'echo 2 >private/b; false'", check=1)
+        self.sh("remora run --label failed -v v:private:commit=success -- sh -c 'echo 2 >private/b; false'", check=1)
 
         refusal = self.sh("remora down", check=6)
         self.assertIn(f"`remora commit {HOME}/manual`", refusal)

@@ -63,7 +63,7 @@ class Shutdown(unittest.TestCase):
         self.assertEqual(self.storage.sh(f"remora cat runs checkpoint {PATIENT}"), "last\n")
 
     def check_automatic_commits(self, node_first: bool) -> None:
-        self.start("remora run -v runs:m:commit=auto -- sh job 143")
+        self.start("remora run -v runs:m -- sh job 143")
         self.shut_down(node_first)
         self.wait_for_checkpoint("early")
         self.finish_job()
@@ -75,7 +75,7 @@ class Shutdown(unittest.TestCase):
         self.check_automatic_commits(node_first=False)
 
     def test_a_run_that_succeeds_publishes_despite_a_second_signal(self) -> None:
-        self.start("remora run -v runs:m -- sh job 0")
+        self.start("remora run -v runs:m:commit=success -- sh job 0")
         self.shut_down(node_first=True)
         self.spot.sh(f"kill {self.node['pid']}; remora ls runs {PATIENT}")
         self.finish_job()

@@ -22,7 +22,7 @@ def example(volume, place, name, *arguments):
     """What an example prints; place: where it has the volume mounted, or None."""
     command = [sys.executable, os.path.join(EXAMPLES, name), volume.name, *arguments]
     if place is not None:
-        command = [nodes.REMORA, "run", "-v", f"{volume.name}:{place}:commit=auto", "--", *command, "--mounted", str(place)]
+        command = [nodes.REMORA, "run", "-v", f"{volume.name}:{place}", "--", *command, "--mounted", str(place)]
     environment = {**os.environ, "PYTHONPATH": os.path.dirname(os.path.dirname(remora.__file__)), "HF_HUB_OFFLINE": "1"}
     return subprocess.run(command, env=environment, stdout=subprocess.PIPE, text=True, check=True).stdout
 

@@ -177,7 +177,7 @@ def test_within_remora_run(volume, node, tmp_path):
     """Where the mounts are this program's own, and the node has never heard of their paths."""
     place = tmp_path / "data"
     package = os.path.dirname(os.path.dirname(remora.__file__))
-    command = [nodes.REMORA, "run", "-v", f"{volume.name}:{place}", "--", sys.executable, "-c", PROGRAM, str(place), volume.name]
+    command = [nodes.REMORA, "run", "-v", f"{volume.name}:{place}:commit=success", "--", sys.executable, "-c", PROGRAM, str(place), volume.name]
     subprocess.run(command, env={**os.environ, "PYTHONPATH": package}, input=b"theirs", check=True)
     assert node.cli("cat", volume.name, "mine").stdout == b"mine"
 

@@ -50,7 +50,7 @@ def job(members, *arguments, volume="runs", label=None):
     """One rank on each node, with the variables that torchrun sets."""
     shared = {"MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(nodes.free_ports(1)[0]), "GLOO_SOCKET_IFNAME": "lo", "WORLD_SIZE": str(len(members))}
     with contextlib.ExitStack() as stack:
-        yield [stack.enter_context(example(node, volume, "train_distributed.py", *arguments, volume, label=label, RANK=str(rank), **shared))
+        yield [stack.enter_context(example(node, f"{volume}:commit=success", "train_distributed.py", *arguments, volume, label=label, RANK=str(rank), **shared))
                for rank, node in enumerate(members)]
 
 

@@ -177,7 +177,7 @@ class Service(unittest.TestCase):
         self.storage.cli("volume", "create", "runs")
         self.storage.cli("put", "runs", "-", "/last.pt", input=b"7")
 
-        self.machine.log_in("remora run -v runs:/runs:commit=auto -- python killed.py", check=137)
+        self.machine.log_in("remora run -v runs:/runs -- python killed.py", check=137)
         self.assertEqual(self.published_step(), 7)
         self.assertIn(b"lost+found-", self.storage.cli("ls", "runs").stdout)
 

@@ -19,10 +19,10 @@ from .ledger import Ledger, Log, Removal, Save, Writer
 from .machine import PYTHON, SHARED, Machine, User
 
 # How a job gets its volume
-RUN_DEFAULT, RUN_AUTO, RUN_SHARED = "run", "run:commit=auto", "run:shared"
+RUN_SUCCESS, RUN_AUTO, RUN_SHARED = "run:commit=success", "run", "run:shared"
 MOUNT, FUNCTION, CLASS = "mount", "function", "class"
 IN_MOUNT = "in the mount of an earlier job"
-RUNS = RUN_DEFAULT, RUN_AUTO, RUN_SHARED
+RUNS = RUN_SUCCESS, RUN_AUTO, RUN_SHARED
 
 # What `remora run` starts
 DIRECT, SCRIPT, DAEMON = "{}", "{}; exit $?", "nohup {} >/dev/null 2>&1 &"
@@ -37,7 +37,7 @@ class Job:
         self.user = user or machine.owner
         self.name = f"job{next(NUMBERS)}"
         self.draw = draw
-        self.writer = Writer(machine, f"{self.user.home}/{ledger.volume}", is_promised=mode != RUN_DEFAULT)
+        self.writer = Writer(machine, f"{self.user.home}/{ledger.volume}", is_promised=mode != RUN_SUCCESS)
         self.output = machine.shared / f"{self.name}.out"
 
     def _tell(self, what: str) -> None:

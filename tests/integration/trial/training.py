@@ -6,11 +6,11 @@ import time
 
 from . import advice
 from .fleet import Fleet
-from .job import CLASS, DAEMON, DIRECT, FUNCTION, IN_MOUNT, MOUNT, RUN_AUTO, RUN_DEFAULT, RUN_SHARED, RUNS, SAVE_FLAGS, SCRIPT, Job
+from .job import CLASS, DAEMON, DIRECT, FUNCTION, IN_MOUNT, MOUNT, RUN_AUTO, RUN_SHARED, RUN_SUCCESS, RUNS, SAVE_FLAGS, SCRIPT, Job
 from .ledger import Ledger, Log, Save, Writer
 from .oracle import Oracle
 
-MODES = RUN_AUTO, RUN_AUTO, RUN_DEFAULT, RUN_SHARED, MOUNT, FUNCTION, CLASS
+MODES = RUN_AUTO, RUN_AUTO, RUN_SUCCESS, RUN_SHARED, MOUNT, FUNCTION, CLASS
 LOGS = {"events.out.tfevents.1": SAVE_FLAGS, "run-1.wandb": SAVE_FLAGS, "train.txt": os.O_WRONLY | os.O_CREAT | os.O_APPEND}
 
 # A pause is no deadline. It gives a wrong commit the time to happen.
@@ -27,7 +27,7 @@ class Training:
         mode = draw.choice(MODES)
         launcher = draw.choice([DIRECT, SCRIPT, DAEMON]) if mode in RUNS else DIRECT
         self.job = Job(draw, ledger, self.machine, mode, launcher)
-        self.commits_by_itself = mode != RUN_DEFAULT
+        self.commits_by_itself = mode != RUN_SUCCESS
         self.log: Log | None = None
         self.misplaced: str | None = None  # a file beneath the mount point
 

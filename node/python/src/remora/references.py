@@ -347,8 +347,8 @@ class Reference:
             words.append(f"sub={sub}")
         if self._options.get("read_only"):
             words.append("ro")
-        elif not self._options.get("scratch"):
-            words.append(f"commit={self._options.get('commit', 'auto')}")
+        elif self._options.get("commit") == "manual":
+            words.append("commit=manual")
         words += [name for name in ("shared", "scratch", "preload", "verify") if self._options.get(name)]
 
         return f"`remora run -v {shlex.quote(':'.join(words))} -- python ...`"

@@ -290,7 +290,8 @@ static int read_conditions(struct api_call *call)
     if ((view->flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) == REPLICA_VIEW_AUTO)
         return api_call_fail(call, REPLICA_E_REFUSED,
                              "the background commit publishes this view without conditions; mount it with "
-                             "`--commit manual`, use `remora run`, or hold it before you write");
+                             "`--commit manual`, add `:commit=success` to the -v option of `remora run`, or "
+                             "hold it before you write");
     return 0;
 }
 

@@ -159,12 +159,14 @@ static int check_rank(struct api_call *call, const struct rank *rank, const stru
         api_call_fail(
             call, REPLICA_E_REFUSED,
             "a shared mount commits each closed file, so it cannot take part in a group commit; mount "
-            "it with `--commit manual` instead, or use `remora run` without `:shared`");
+            "it with `--commit manual` instead, or give `remora run` `:commit=success` in place of "
+            "`:shared`");
     else if ((view->options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) == REPLICA_VIEW_AUTO)
         api_call_fail(
             call, REPLICA_E_REFUSED,
             "the background commit publishes this view, so it cannot take part in a group commit; mount "
-            "it with `--commit manual`, use `remora run`, or hold it before you write");
+            "it with `--commit manual`, add `:commit=success` to the -v option of `remora run`, or hold it "
+            "before you write");
     else
         return 0;
     return REPLICA_E_INVALID;

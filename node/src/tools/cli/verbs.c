@@ -352,11 +352,11 @@ static const struct cli_option CHECKOUT[] = {
 
 /* clang-format off */
 #define RUN_MODES \
-    "These options can follow VOL:DIR, as in -v runs:/runs:create:commit=auto:\n" \
+    "These options can follow VOL:DIR, as in -v runs:/runs:create:\n" \
     "  :ro              " CLI_MODE_READ_ONLY "\n" \
-    "  :commit=success  " CLI_MODE_SUCCESS " (the default)\n" \
+    "  :commit=auto     " CLI_MODE_AUTO " (the default)\n" \
+    "  :commit=success  " CLI_MODE_SUCCESS "\n" \
     "  :commit=manual   the same as success, unlike in `remora mount`\n" \
-    "  :commit=auto     " CLI_MODE_AUTO "\n" \
     "  :shared          " CLI_MODE_SHARED "\n" \
     "  :cache-time=S    " CLI_MODE_CACHE_TIME "\n" \
     "  :follow          " CLI_MODE_FOLLOW "\n" \
@@ -433,11 +433,12 @@ static const struct cli_option RUN[] = {
     {'v', "volume", CLI_TEXT, "VOL:DIR[:...]", "mount this volume at DIR (repeatable)"},
     {0, "s3", CLI_TEXT, "SOURCE",
      "let the program's S3 clients read this source, without a mount (repeatable)"},
-    {0, "label", CLI_TEXT, "LABEL", "resume with the changes that a failed run left under this label"},
+    {0, "label", CLI_TEXT, "LABEL",
+     "resume with the changes that a run with :commit=success left under this label"},
     LOCAL,
     NO_JSON("--json is not supported, because standard output belongs to the program"),
     {0, "commit", CLI_NEVER, NULL,
-     "each volume has its own commit mode: write -v VOL:DIR:commit=auto, not --commit"},
+     "each volume has its own commit mode: write -v VOL:DIR:commit=MODE, not --commit"},
     {0, "shared", CLI_NEVER, NULL, "each volume has its own mode: write -v VOL:DIR:shared, not --shared"},
     END,
 };
@@ -723,7 +724,7 @@ const struct cli_verb CLI_VERBS[] = {
      RUN_MODES
      "\n"
      "After a failure in the mode success, the changes stay on this machine, under a label that the last\n"
-     "line of output names. For checkpoints that survive a preemption, use :commit=auto or :shared.\n\n"
+     "line of output names.\n\n"
      "VOL can be s3://BUCKET/PREFIX, gs://BUCKET/PREFIX, az://ACCOUNT/CONTAINER/PREFIX, hf://OWNER/NAME or\n"
      "file:///PATH, which the node reads in place with its credentials. On a terminal, the last row shows\n"
      "the progress of a slow download; --quiet omits it.\n\n"
@@ -731,8 +732,8 @@ const struct cli_verb CLI_VERBS[] = {
      "The volumes are mounted in a private namespace that other programs cannot see, which needs no\n"
      "privileges. If you have no permission to mount, setuid programs such as sudo gain no privileges\n"
      "there.\n\n"
-     "Processes that outlive the program, as after `ray start`, keep the volumes until they end. Only\n"
-     ":commit=auto and :shared publish their files.\n\n"
+     "Processes that outlive the program, as after `ray start`, keep the volumes until they end. With\n"
+     ":commit=success, their later files are not published.\n\n"
      "With --s3, which needs neither -v nor FUSE, the program's S3 clients read one snapshot of each SOURCE\n"
      "through the node. s3://BUCKET/PREFIX keeps its bucket and keys, VOL or VOL@TAG is the bucket VOL, and\n"
      "NAME=URL is the bucket NAME. The program's AWS variables are replaced, so it can neither write to S3\n"

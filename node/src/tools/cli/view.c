@@ -76,6 +76,7 @@ static void compare(void *context, const struct cli_value *view)
     snprintf(search->state.volume, sizeof search->state.volume, "%s", cli_value_label(view, "volume"));
     snprintf(search->state.label, sizeof search->state.label, "%s", cli_value_label(view, "label"));
     search->state.changes = cli_value_number(view, "dirty") + cli_value_bool(view, "pending");
+    search->state.is_held = cli_value_bool(view, "held");
     search->state.is_rescued = cli_value_bool(view, "rescued");
     search->is_found = true;
 }

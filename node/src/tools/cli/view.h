@@ -29,7 +29,8 @@ struct cli_view_state {
     char volume[CLI_VIEW_TEXT]; /* its name by now */
     char label[CLI_VIEW_TEXT];  /* "": it is private */
     uint64_t changes;           /* that are not committed; a commit that is under way counts as one */
-    bool is_rescued;            /* The cluster has lost its volume, and `volume` names the rescued copy. */
+    bool is_held;
+    bool is_rescued; /* The cluster has lost its volume, and `volume` names the rescued copy. */
 };
 /* Errors: also NOTFOUND: the node does not tell of that view. */
 int cli_view_find(struct cli *cli, const struct remora_view *view, struct cli_view_state *ret_state);

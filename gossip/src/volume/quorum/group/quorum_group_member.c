@@ -539,7 +539,7 @@ static int find_refusal(const struct gossip_quorum *quorum, const struct replica
     if (volume == NULL || volume->deleted)
         return REPLICA_E_DELETED;
     *ret_reason = "the background commit would publish this view's files without the other ranks; mount with "
-                  "`--commit manual`, or run `remora hold` before writing";
+                  "`--commit manual` or `:commit=success`, or run `remora hold` before writing";
     if ((options->flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_HELD)) == REPLICA_VIEW_AUTO)
         return REPLICA_E_REFUSED;
     *ret_reason = "group commits are not enabled for this volume; upgrade all of its storage nodes";

@@ -7,7 +7,6 @@
 #include "replica/view_aside.h"
 #include "tools/cli/killed.h"
 #include "tools/cli/mount/covered.h"
-#include "tools/cli/mount/last_explicit.h"
 #include "tools/cli/output/format.h"
 #include "tools/cli/view.h"
 
@@ -217,7 +216,7 @@ void advice_tell_later_files(const struct mount_words *words, const char *view_l
     }
 
     offer("later changes in %s stay on this machine, where `remora status` lists them; to publish them, run "
-          "`remora commit %s --label %s`, or use :commit=auto",
+          "`remora commit %s --label %s`, or omit :commit=success",
           words->directory, words->volume, node_quote_path(view_label).text);
 }
 
@@ -270,35 +269,4 @@ void advice_tell_aside(struct cli *cli, const struct mount_words *words, const s
                      words->volume, words->sub[0] != '\0' ? "/" : "", words->sub, name);
     }
     cli_value_destroy(&list);
-}
-
-/* A program that raises an exception closes its files, and that looks like the end of a save. */
-void advice_suggest_restore(struct cli *cli, const struct mount_words *words, uint64_t began_ms)
-{
-    struct cli_last_explicit last = {.later_n = 0};
-    const char *volume = words->volume;
-
-    if (cli->quiet)
-        return;
-
-    /* In the log, the commit of a file that a shared mount has closed looks like an explicit one. */
-    const bool has_log = !words->options.shared && cli_last_explicit_find(cli, volume, &last) == 0;
-    if (has_log && last.later_n == 0)
-        return;
-
-    cli_say(cli,
-            "%s: files saved by renaming are complete; if the program has left another one half-written:",
-            volume);
-
-    const bool has_explicit = has_log && last.commit[0] != '\0';
-    if (has_explicit && last.time_ms >= began_ms) {
-        cli_say(cli, "  `remora restore %s@%s PATH` returns PATH to the last explicit commit (%s)", volume,
-                last.commit, CLI_TIME(last.time_ms));
-        return;
-    }
-
-    /* An explicit commit from before the run is not named, because it would undo all of the run's saves. */
-    cli_say(cli,
-            "  `remora log %s PATH` lists its versions, and `remora restore %s@COMMIT PATH` restores one",
-            volume, volume);
 }

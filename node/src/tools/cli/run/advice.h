@@ -30,6 +30,5 @@ void advice_tell_killed(struct cli *cli, const struct mount_words *words, const 
 /* For a mount with automatic commits whose program has failed. began_ms is the wall time at which the run began. */
 void advice_tell_aside(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
                        uint64_t began_ms);
-void advice_suggest_restore(struct cli *cli, const struct mount_words *words, uint64_t began_ms);
 
 #endif

@@ -16,7 +16,7 @@
 #include "tools/cli/run/endpoint.h"
 #include "tools/cli/run/loading.h"
 #include "tools/cli/run/offline.h"
-#include "tools/cli/run/reminder.h"
+#include "tools/cli/run/replaced.h"
 #include "tools/cli/run/steward.h"
 #include "tools/cli/run/stragglers.h"
 #include "tools/cli/view.h"
@@ -47,6 +47,7 @@ struct run_place {
     uint64_t device; /* of its mount */
     int root;        /* keeps that mount after its last process has ended; or -1 */
     bool is_open, is_mounted;
+    bool is_held;        /* at the last count of its changes */
     bool has_told_aside; /* The last commit has reported files that it set aside. */
 };
 
@@ -153,10 +154,10 @@ static void label_place(const struct run *run, size_t at)
         snprintf(place->label, sizeof place->label, "%s.%zu", run->label, earlier + 1);
 }
 
-/* Without a chosen mode, a run publishes only when its program succeeds. */
+/* A hold keeps a set of files together, so a program that fails during one publishes none of them. */
 static bool commits_automatically(const struct run_place *place)
 {
-    return place->words.options.shared || (place->words.says_commit && !place->words.options.manual);
+    return place->words.options.shared || !(place->words.options.manual || place->is_held);
 }
 
 /* Only a missing volume needs the permission to create volumes. 0 or an exit code. */
@@ -196,13 +197,31 @@ static int open_view(struct cli *cli, struct run_place *place)
     return cli_view_open(cli, words->volume, words->sub, place->label, flags, &place->view);
 }
 
+/* The label may have the changes of a run that was to publish them only after a success. The next background commit
+ * would publish what that run has left half done, so a run without a chosen mode continues in that one. */
+static int open_or_resume_view(struct cli *cli, struct run_place *place)
+{
+    struct mount_words *words = &place->words;
+
+    const int error = open_view(cli, place);
+    if (error != REPLICA_E_REFUSED || words->says_commit || words->options.shared)
+        return error;
+
+    words->options.manual = true;
+    const int resumed = open_view(cli, place);
+    if (resumed == 0)
+        cli_warn("%s: the run with the label %s began with :commit=success, and continues in that mode",
+                 words->volume, place->label);
+    return resumed;
+}
+
 static int open_place(struct run *run, size_t at)
 {
     struct run_place *place = &run->places[at];
 
     /* The view comes first, so :create adds no second wait for the voters of an existing volume. */
     label_place(run, at);
-    int error = open_view(run->cli, place);
+    int error = open_or_resume_view(run->cli, place);
     if (place->words.creates && (error == REPLICA_E_NOTFOUND || error == REPLICA_E_DELETED)) {
         const int code = create_if_missing(run->cli, place->words.name);
         if (code != 0)
@@ -363,7 +382,7 @@ static void wait_for_node(struct run *run)
 
 /* How many paths of the view are changed and not committed. 0 or an exit code: a view that the node does not
  * tell of may hold changes, too. */
-static int count_changes(struct run *run, const struct run_place *place, uint64_t *ret_changes)
+static int count_changes(struct run *run, struct run_place *place, uint64_t *ret_changes)
 {
     struct cli_view_state state;
     const int error = cli_view_find(run->cli, &place->view, &state);
@@ -375,6 +394,7 @@ static int count_changes(struct run *run, const struct run_place *place, uint64_
     if (error != 0)
         return cli_call_fail(run->cli, error, NULL);
     *ret_changes = state.changes;
+    place->is_held = state.is_held;
     return 0;
 }
 
@@ -550,7 +570,7 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
         if (is_automatic && has_run && code == 0 && !place->has_told_aside)
             advice_tell_aside(run->cli, &place->words, &place->view, run->began_ms);
         if (is_automatic && has_failed)
-            advice_suggest_restore(run->cli, &place->words, run->began_ms);
+            replaced_suggest_restore(run->cli, &place->words, &place->view, run->began_ms);
         /* What is not published is kept in the store, and can be taken up again. */
         if (is_automatic && (code != 0 || lacks_quorum))
             advice_tell_left_to_node(&place->words);
@@ -571,7 +591,7 @@ static void leave_places(struct run *run)
 /* When processes outlive the run */
 
 /* Publishes what the program's end would, but the mount stays. 0 or an exit code. */
-static int hand_over_place(struct run *run, const struct run_place *place, bool has_succeeded)
+static int hand_over_place(struct run *run, struct run_place *place, bool has_succeeded)
 {
     uint64_t changes = 0;
 
@@ -712,23 +732,6 @@ static void pass_socket(const struct run *run)
     }
 }
 
-/* Returns the process for reminder_end. */
-static pid_t begin_reminder(const struct run *run)
-{
-    struct reminder_place unchosen[PLACES_MAX];
-    size_t n = 0;
-
-    if (run->cli->quiet)
-        return -1;
-
-    for (size_t i = 0; i < run->n; i++) {
-        const struct mount_words *words = &run->places[i].words;
-        if (mount_options_publishes(&words->options) && !words->options.shared && !words->says_commit)
-            unchosen[n++] = (struct reminder_place){.words = words, .view = &run->places[i].view};
-    }
-    return reminder_begin(run->cli, unchosen, n);
-}
-
 /* Returns the process for loading_end. */
 static pid_t begin_loading(const struct run *run)
 {
@@ -771,11 +774,9 @@ static int run_command(struct run *run)
         enclosure_place_make(&place->place);
     }
     pass_socket(run);
-    const pid_t reminder = begin_reminder(run);
     const pid_t loading = begin_loading(run);
     code = command_run(&command, &has_run);
     loading_end(loading);
-    reminder_end(reminder);
 
     const struct stragglers_found found = stragglers_await(&run->stragglers, STRAGGLERS_WAIT_MS);
     if (found.n == 0)

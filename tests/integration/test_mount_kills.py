@@ -3,6 +3,7 @@ import contextlib
 import itertools
 import os
 import pathlib
+import re
 import signal
 import sqlite3
 import subprocess
@@ -320,11 +321,13 @@ os.kill(os.getpid(), 9)
         self.assertEqual(self.published("model"), GOOD)
 
 
+CONTAINER = "unshare", "--pid", "--fork", "--mount-proc"
+TRANSLATES_PIDS = [int(part) for part in re.findall(r"\d+", os.uname().release)[:2]] >= [6, 11]
 OPTIONS = {"plain": "", "success": ":commit=success", "shared": ":shared"}
 
 # Scripts that begin to save a file in the directory $0. The first then gets a signal; the second stays in the background.
 KILLED_SAVE = """sh -c 'exec >"$0/{}"; printf "\\0half"; kill -{} $$' "$0\""""
-STALLED_SAVE = """(sh -c 'exec 3>&1 >"$0/{}" 2>&-; printf "\\0half"; exec sleep 600 3>&-' "$0" &) | cat"""
+STALLED_SAVE = """(sh -c 'exec 3>"$0/{}" 2>&-; printf "\\0half" >&3; exec sleep 600 >&-' "$0" &) | cat"""
 
 
 class Run(Saving):
@@ -389,13 +392,18 @@ class Run(Saving):
             self.assertEqual(self.run_script(mode, KILLED_SAVE.format(mode, "KILL") + f'; printf whole >"$0/{mode}"').returncode, 0)
             self.assertEqual(self.published(mode), b"whole")
 
+    @unittest.skipUnless(TRANSLATES_PIDS, "needs Linux 6.11")
+    def test_the_node_sees_a_kill_inside_a_container(self) -> None:
+        self.commit_good("model")
+        done = self.run_script("plain", KILLED_SAVE.format("model", "TERM") + " | tee /dev/null", CONTAINER)
+        self.assertEqual((done.returncode, self.published("model")), (1, GOOD))
+
     def test_a_container_s_end_publishes_no_save_in_progress(self) -> None:
         """`remora run` is the container's first process, so the kernel kills the writer afterwards."""
         self.commit_good("model")
-        container = "unshare", "--pid", "--fork", "--mount-proc"
 
         for mode, (name, code) in itertools.product(("success", "plain"), (("model", 1), ("new", 0))):
-            done = self.run_script(mode, f'printf whole >"$0/{mode}-{name}"; ' + STALLED_SAVE.format(name), container)
+            done = self.run_script(mode, f'printf whole >"$0/{mode}-{name}"; ' + STALLED_SAVE.format(name), CONTAINER)
 
             self.assertEqual(done.returncode, code, done.stderr)
             self.assertEqual((self.published("model"), self.published("new"), self.published(f"{mode}-{name}")), (GOOD, None, b"whole"))

@@ -244,6 +244,7 @@ struct node_mount {
     size_t unseen_records;        /* marks.c; loop only */
     bool is_searching_copies;     /* saves.c; loop only */
     _Atomic uint64_t last_closer; /* closer.c */
+    int pid_namespace;            /* closer.c; -1: the node's own */
     _Atomic uint64_t snapshot;    /* that the picture shows; set after the picture */
     uint64_t undone;              /* replica_view_reader_undone, as of the picture; loop only */
     bool is_edited;               /* by an app, in the step in hand; loop only */

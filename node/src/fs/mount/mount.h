@@ -27,6 +27,7 @@
 #include "replica/view.h"
 
 #include <string.h>
+#include <sys/types.h>
 
 struct gossip_peer_request;
 struct node;
@@ -63,6 +64,7 @@ struct node_mount_request {
                              * then fd is given, and path is for people only. Zero: the mount has its own */
     struct node_mount_options options; /* They have passed mount_options_check. Their fd is taken. */
     uint64_t client;                   /* the API connection that has lent the view; 0: it is not lent */
+    pid_t lender;                      /* the process of that connection; 0: unknown */
     uint64_t device;                   /* the st_dev of the mount that fd belongs to; 0: unknown */
     uint64_t setting;                  /* a hash of the --mount setting that asks for it, or 0 */
     uint32_t timeout_ms;               /* for a majority of the volume's voters; 0: as for any reload */

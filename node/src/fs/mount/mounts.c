@@ -79,7 +79,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_handles_free_all(mount);
     mount_requests_free_all(mount);
     mount_open_drafts_close(mount);
-    mount_closer_forget(mount);
+    mount_closer_close(mount);
     mount_grow_close(mount);
     mount_changes_close(mount);
     mount_outdated_close(mount);
@@ -128,6 +128,7 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     mount->options = *options;
     mounts_show_as_own(&mount->options);
     mount->client = request->client;
+    mount_closer_init(mount, request->lender);
     mount->setting = request->setting;
     mount->saved.device = request->device;
     mount->timeout_ms = request->timeout_ms;

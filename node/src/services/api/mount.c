@@ -1,4 +1,5 @@
 /* Mounts: volumes as directories of this machine. */
+#include "services/api/api_internal.h"
 #include "services/api/methods.h"
 #include "services/api/volume_origin.h"
 
@@ -284,8 +285,8 @@ static void create(struct api_call *call, struct mounting *mounting, struct node
 /* For a caller that has opened the view, and commits and closes it. */
 static void create_for_view(struct api_call *call, struct mounting *mounting)
 {
-    struct node_mount_request request = {.options = MOUNT_OPTIONS_DEFAULT,
-                                         .client = (uintptr_t)call->session};
+    struct node_mount_request request = {
+        .options = MOUNT_OPTIONS_DEFAULT, .client = (uintptr_t)call->session, .lender = call->session->pid};
     struct node_mount_options *options = &request.options;
     struct replica_view *view;
 

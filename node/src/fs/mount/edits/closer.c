@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
@@ -18,11 +19,46 @@
 #define DESCRIPTORS_MAX 1024 /* that are examined, so that a close takes a few milliseconds at most */
 #define OPENERS_MAX     1024 /* threads, for the same reason */
 
+#define GET_PID_FROM_PIDNS _IOR(0xb7, 0x6, int) /* NS_GET_PID_FROM_PIDNS of Linux 6.11 */
+
 /* The kernel names a thread as the process that has made the mount sees it. In Kubernetes, that process is the
  * helper, and the node's own /proc has none of the programs. */
 static bool are_ids_of_helper(const struct node_mount *mount)
 {
     return mount->options.fd < 0 && mountd_client_has_other_pids();
+}
+
+/* Likewise, a `remora run` in a container has its own ids, which belong to other processes in the node's /proc. */
+void mount_closer_init(struct node_mount *mount, pid_t creator)
+{
+    struct stat own, other;
+    char path[32];
+
+    mount->pid_namespace = -1;
+    if (creator == 0 || stat("/proc/self/ns/pid", &own) != 0)
+        return;
+
+    snprintf(path, sizeof path, "/proc/%d/ns/pid", (int)creator);
+    if (stat(path, &other) == 0 && other.st_ino != own.st_ino)
+        mount->pid_namespace = open(path, O_RDONLY | O_CLOEXEC);
+}
+
+void mount_closer_close(struct node_mount *mount)
+{
+    mount_closer_forget(mount);
+    if (mount->pid_namespace >= 0)
+        close(mount->pid_namespace);
+    mount->pid_namespace = -1;
+}
+
+/* Returns the node's id of the thread. It is 0 if the thread has ended, or if the kernel is too old to translate. */
+static pid_t find_own_id(const struct node_mount *mount, pid_t thread)
+{
+    if (mount->pid_namespace < 0 || thread == 0)
+        return thread;
+
+    const int id = ioctl(mount->pid_namespace, GET_PID_FROM_PIDNS, (unsigned long)thread);
+    return id < 0 ? 0 : id;
 }
 
 /* A program that closes one file usually closes many. `last_closer` has that thread in its high half, and its
@@ -57,6 +93,9 @@ static struct mountd_closer examine_here(struct node_mount *mount, pid_t closer,
 struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer, pid_t opener)
 {
     struct mountd_closer result = {MOUNTD_CLOSER_UNKNOWN, MOUNTD_CLOSER_HIDDEN};
+
+    closer = find_own_id(mount, closer);
+    opener = find_own_id(mount, opener);
     if (closer == 0 || !are_ids_of_helper(mount))
         result = examine_here(mount, closer, opener);
 
@@ -203,11 +242,13 @@ enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mo
 
     if (mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
         return MOUNT_COPY_NONE;
-    if (are_ids_of_helper(mount))
+
+    const pid_t own_id = find_own_id(mount, thread);
+    if (are_ids_of_helper(mount) || (own_id == 0 && thread != 0))
         return MOUNT_COPY_POSSIBLE;
 
     /* The new program may write. The search would also wait for the execve(2), which waits for this node. */
-    if (mountd_closer_find_fate(thread) == MOUNTD_CLOSER_EXECUTES)
+    if (mountd_closer_find_fate(own_id) == MOUNTD_CLOSER_EXECUTES)
         return MOUNT_COPY_CERTAIN;
 
     /* A program may see the mount, or one of its directories, under any path. */
@@ -216,5 +257,5 @@ enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mo
                                      .number = inode->number,
                                      .suffix = strrchr(whole, '/'),
                                      .access = access};
-    return search_descriptors(thread, &file);
+    return search_descriptors(own_id, &file);
 }

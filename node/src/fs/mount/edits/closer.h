@@ -9,6 +9,10 @@
 #include "fs/mount/inside.h"
 #include "fs/mountd/closer.h"
 
+/* Loop only. `creator` is the process that has made the mount, or 0 if that is the node or unknown. */
+void mount_closer_init(struct node_mount *mount, pid_t creator);
+void mount_closer_close(struct node_mount *mount);
+
 /* The fate is never HIDDEN: a process whose death nobody can see counts as one that has exited. */
 struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer, pid_t opener);
 /* Whether the caller of any request certainly belongs to the opener's process. */

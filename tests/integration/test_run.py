@@ -140,6 +140,22 @@ class Running(unittest.TestCase):
                 said = node.cli("run", "-v", f"v:{place}:create", "--", "sh", "-c", script, check=code).stderr
                 self.assertEqual((node.cli("ls", "v").stdout, b"are kept on this node" in said), (listed, code != 0))
 
+    def test_a_run_fails_if_its_change_in_place_conflicts_and_only_warns_of_a_later_save(self):
+        """The inner run writes and commits after the outer one has written."""
+        with Alone("--background-commit", "3600") as node:
+            outer, inner = (os.path.join(node.directory, name) for name in ("outer", "inner"))
+            node.cli("volume", "create", "v")
+
+            for mode, (flags, code) in itertools.product(("", ":commit=success"), (("conv=notrunc", 6), ("", 0))):
+                node.cli("put", "--force", "v", "-", "/f", input=b"\0old")
+                script = f"""printf '\\0one' | dd status=none {flags} of={outer}/f; echo 1 >>{outer}/log; sleep 0.01
+                    {REMORA} run -q -v v:{inner} -- sh -c "printf '\\0two' | dd status=none {flags} of={inner}/f" """
+                said = node.cli("run", "-v", f"v:{outer}{mode}", "--", "sh", "-c", script, check=code).stderr.decode()
+
+                copy = re.search(r"/lost\+found-\S+/f", said)[0]
+                self.assertEqual((read(node, "/f"), read(node, copy)), (b"\0two", b"\0one"))
+            self.assertEqual(read(node, "/log"), 4 * b"1\n")
+
     def test_a_group_or_conditional_commit_names_the_mode_that_it_needs(self):
         with Alone() as node:
             place = os.path.join(node.directory, "place")

@@ -107,6 +107,12 @@ def test_an_exit_completes_a_log_and_replaces_no_file_by_an_unfinished_one(volum
     assert [volume.open(name).read() for name in ("f", "log", "model")] == ["checkpoint", "line", "good"]
 
 
+def test_an_exit_replaces_no_later_save(volume):
+    later = "import time; time.sleep(0.01); other = remora.Volume.from_name(result.name); other.open('f', 'w').write('later'); other.commit()"
+    assert "/f keeps another writer's version" in run(volume, "return volume", later)
+    assert volume.open("f").read() == "later"
+
+
 def test_the_collector_drops_a_handle_during_a_request(volume, monkeypatch):
     receive = remora.connection.Connection._receive
     gc.disable()

@@ -250,6 +250,17 @@ def test_a_block_uses_the_mount_of_remora_run(volume, top):
 # Endings
 
 
+def test_a_block_fails_if_its_change_in_place_conflicts(volume, node, top):
+    node.cli("put", volume.name, "-", "/db", input=b"\0old")
+    with pytest.raises(remora.Conflict, match=r"lost\+found-"), volume.mount(top):
+        with open(top / "db", "r+b") as file:
+            file.write(b"\0one")
+        node.cli("put", "--force", volume.name, "-", "/db", input=b"\0two")
+
+    assert not is_mounted(top)
+    assert volume.open("db", "rb").read() == b"\0two"
+
+
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_ends_the_program_after_its_commit(volume, top, number):
     """This process keeps the mount, so no unmount can stand in for that commit."""

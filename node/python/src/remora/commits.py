@@ -31,8 +31,15 @@ def warn_of_commit(volume: str, answer: dict[str, Any], in_group: bool = False) 
         )
 
 
+def describe_conflict(volume: str, conflict: dict[str, Any]) -> str:
+    """`conflict` is an item of the list `conflicts` of a view."""
+    return f"remora://{volume}/{conflict['path']} keeps another writer's version; this program's is /{conflict['copy']}"
+
+
 def warn_of_lost(volume: str, answer: dict[str, Any]) -> None:
     """For a commit whose result no program gets."""
+    for conflict in answer.get("conflicts", ()):
+        _log.warning("%s", describe_conflict(volume, conflict))
     for path in answer["lost"]:
         _log.warning(
             "remora://%s/%s was changed by another writer at the same time, and only the newer version is "

@@ -22,7 +22,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from . import dependents, detached, fusermount, pending
-from .commits import warn_of_commit
+from .commits import describe_conflict, warn_of_commit
 from .connection import Connection
 from .errors import Conflict, Error
 from .mounts import device_at, list_views, view_at
@@ -81,6 +81,7 @@ class Reference:
         self._is_borrowed = False  # The mount is not temporary, and stays.
         self._is_users = False  # The node may be unable to mount and unmount the directory, so this process does.
         self._before = dependents.Activities.current()
+        self._earlier_conflicts: list[dict[str, Any]] = []  # of a mount that this use has joined
 
     # Beginning
 
@@ -94,6 +95,7 @@ class Reference:
             has_joined = self._is_borrowed or self._create(node)
             if has_joined:
                 self._reload(node)
+                self._earlier_conflicts = self._list_conflicts(node)
 
         _held[self] = None
         self._check_working_directory()
@@ -260,6 +262,7 @@ class Reference:
             try:
                 self._commit(node)
                 detached.commit(self._socket, self._volume)
+                self._check_conflicts(node)
             except OSError:
                 with contextlib.suppress(OSError):  # The commit of the unmount need not wait again.
                     self._unmount(node, timeout_ms=1)
@@ -312,6 +315,24 @@ class Reference:
         view_at(self.path)
         result = _call(node, "view.commit", view=self._view, automatic=True)
         warn_of_commit(self._volume, result)
+
+    def _list_conflicts(self, node: Connection) -> list[dict[str, Any]]:
+        if self._options.get("read_only"):
+            return []
+
+        # The list begins after the given id. The volume may have another name by now.
+        before = (int.from_bytes(self._view, "big") - 1).to_bytes(len(self._view), "big")
+        views = _call(node, "view.list", after=before)["views"]
+        return [conflict for view in views if view["view"] == self._view for conflict in view.get("conflicts", ())]
+
+    def _check_conflicts(self, node: Connection) -> None:
+        """As `remora run` does, a block fails if the volume lacks its changes to a database."""
+        conflicts = [one for one in self._list_conflicts(node) if one not in self._earlier_conflicts]
+        for conflict in conflicts:
+            _log.warning("%s", describe_conflict(self._volume, conflict))
+        for conflict in conflicts:
+            if conflict["in_place"]:
+                raise Conflict(errno.EBUSY, describe_conflict(self._volume, conflict))
 
     def _unlock(self) -> None:
         if self._lock is not None and not self._lock.closed:

@@ -12,6 +12,7 @@
 #include "tools/cli/mount/pending.h"
 #include "tools/cli/run/advice.h"
 #include "tools/cli/run/command.h"
+#include "tools/cli/run/conflicts.h"
 #include "tools/cli/run/enclosure.h"
 #include "tools/cli/run/endpoint.h"
 #include "tools/cli/run/loading.h"
@@ -565,8 +566,12 @@ static int end_places(struct run *run, bool has_run, bool has_succeeded)
         const bool is_automatic = is_writable && commits_automatically(place);
 
         /* A job can succeed although one of its programs was killed, or has lost a conflict. */
-        if (is_writable && has_run)
+        if (is_writable && has_run) {
             advice_tell_killed(run->cli, &place->words, &place->view);
+            const int conflict = conflicts_check(run->cli, place->words.volume, &place->view);
+            if (first == 0)
+                first = conflict;
+        }
         if (is_automatic && has_run && code == 0 && !place->has_told_aside)
             advice_tell_aside(run->cli, &place->words, &place->view, run->began_ms);
         if (is_automatic && has_failed)
@@ -630,8 +635,9 @@ static int hand_over(struct run *run, const struct stragglers_found *found, bool
 
         const int code = hand_over_place(run, &run->places[i], has_succeeded && first == 0);
         advice_tell_killed(run->cli, &run->places[i].words, &run->places[i].view);
+        const int conflict = conflicts_check(run->cli, run->places[i].words.volume, &run->places[i].view);
         if (first == 0)
-            first = code;
+            first = code != 0 ? code : conflict;
     }
     return first;
 }

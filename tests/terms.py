@@ -56,7 +56,7 @@ REFERENCE_TERMS = {
     r"private views?": ("api.md", "ordinary mount, or view without a label"),
     r"operators?": ("api.md", "administrator"),
     r"leftovers?": ("mount.md", "uncommitted changes"),
-    r"abandoned": ("mount.md", "unfinished"),
+    r"abandoned": ("saves.md", "unfinished"),
     r"(?:sets?|setting) (?:\w+ )?aside": ("mount.md", "move to lost+found"),
     r"keepers?": ("mount.md", "the process that holds the mounts"),
     r"archivers?": ("bucket-volumes.md", "the storage node that uploads"),

@@ -128,7 +128,7 @@ class Program:
         self.history.record(Step.OTHER if is_unseen else Step.REMOVAL)
 
     def _is_unfinished_and_new(self, path):
-        """Other nodes have no version of such a file, so its removal is no change (saves.md, "Removals that wait")."""
+        """Other nodes have no version of such a file, so its removal is no change (saves.md, "Removals before a save")."""
         entry = self.history.entries[path]
         versions = self.history.versions(path, entry.inode, 0, self.history.now)
         return all(old.role.is_unfinished and not old.role.was_meant for _, old in versions)

@@ -4,13 +4,14 @@ import mmap
 import os
 import pathlib
 import sys
+import time
 from collections.abc import Callable, Iterator
 from typing import Any
 
 import remora
 from measure import GIB, Speed
 from mounted import read_blocks, touch_memory
-from previous import cluster_of, command, mount_point
+from previous import AFTERMATH_S, cluster_of, command, mount_point
 from three_nodes import on_disk
 from yardsticks import make_file
 
@@ -29,7 +30,7 @@ def copy_mapped(path: str) -> None:
 
 
 @contextlib.contextmanager
-def started_cold(node: remora.Node, size: int) -> Iterator[str]:
+def started_cold(node: remora.Node, size: int, options: tuple[str, ...]) -> Iterator[str]:
     """Restarts the node with its data only on the disk, and yields the model's path in a read-only mount."""
     node.stop()
     for path in pathlib.Path(node.data, "contents", "data").glob("*/*"):
@@ -37,7 +38,7 @@ def started_cold(node: remora.Node, size: int) -> Iterator[str]:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     node.start().wait_cluster()
 
-    command(node, "mount", "v", mount_point(node), "--read-only")
+    command(node, "mount", "v", mount_point(node), "--read-only", *options)
     try:
         touch_memory(node.directory, size)
         yield os.path.join(mount_point(node), MODEL)
@@ -45,15 +46,16 @@ def started_cold(node: remora.Node, size: int) -> Iterator[str]:
         command(node, "umount", mount_point(node))
 
 
-def compare(bench: Any, name: str, load: Callable[[str], None], ours: remora.Node, theirs: remora.Node, size: int) -> None:
+def compare(bench: Any, name: str, load: Callable[[str], None], ours: remora.Node, theirs: remora.Node, size: int, *options: str) -> None:
     with (bench.work(f"first load after a start, {name}", FIRST_GOAL, size=size) as first,
           bench.work(f"load of a checked model, {name}", CHECKED_GOAL, size=size) as checked):
         for i in first.pairs():
             for node in (theirs, ours) if i % 2 else (ours, theirs):
-                with started_cold(node, size) as path:
+                with started_cold(node, size, options) as path:
                     for work in first, checked:
                         with work.ours(node) if node is ours else work.yardstick("previous release", node):
                             load(path)
+                        time.sleep(AFTERMATH_S)
 
 
 def checked_load(bench: Any) -> None:
@@ -71,6 +73,7 @@ def checked_load(bench: Any) -> None:
 
         compare(bench, "mapped", copy_mapped, ours, theirs, size)
         compare(bench, "read in blocks", read_blocks, ours, theirs, size)
+        compare(bench, "mapped with --preload", copy_mapped, ours, theirs, size, "--preload")
 
 
 ROWS = {"checked-load": checked_load}

@@ -220,6 +220,19 @@ class Mounts(Case):
 
 
 @mounts
+class LongLoads(Case):
+    data = DATA + DATA[1:12 * MIB]
+
+    def test_the_node_checks_ahead_of_a_reader(self):
+        self.start()
+        self.damage_while_stopped()
+        with open(self.mount("--read-only"), "rb") as file:
+            self.assertTrue(file.read(9 * MIB) == self.data[:9 * MIB])
+            remora.wait_for("the damage is found", lambda: "content_damaged" in self.cache.tail())
+            self.assertTrue(file.read() == self.data[9 * MIB:])
+
+
+@mounts
 @needs_passthrough
 class SmallFiles(Case):
     data = DATA[-3 * MIB:]

@@ -44,6 +44,8 @@ int replica_contents_reader_read(struct replica_contents_reader *reader, void *d
 uint64_t replica_contents_reader_unchecked(struct replica_contents_reader *reader);
 /* Checks about that many of them. Threads that check one content share the work. Errors as for reading. */
 int replica_contents_reader_check(struct replica_contents_reader *reader, uint64_t bytes);
+/* The same for those in a range. */
+int replica_contents_reader_check_range(struct replica_contents_reader *reader, struct replica_range range);
 
 /* Hands out a read-only descriptor of a whole content, returned to the caller. Errors as for
  * reading; AGAIN (check it first, or gather it if it is not whole); ABSENT also for a small content. */

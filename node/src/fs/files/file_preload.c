@@ -115,9 +115,6 @@ static bool falls_back(const struct node_file_preloading *preloading, bool lacks
 {
     const struct node_files *files = preloading->file->files;
 
-    if (preloading->is_required)
-        return false;
-
     const char *cause = preloading->model_bytes > prefetch_capacity(files->node) ? TOO_LARGE
                         : preloading->shards.are_too_many                        ? TOO_MANY
                         : is_disk_slow(files, preloading->model_bytes)           ? SLOW_DISK
@@ -148,7 +145,8 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
         log_fallback(preloading->file, NO_SPACE);
     if (code == 0)
         count_as_read(preloading->file);
-    for (size_t i = 0; code == 0 && i < preloading->shards.next_n; i++)
+    const bool prefetches = code == 0 && !(preloading->only_checks && falls_back(preloading, false));
+    for (size_t i = 0; prefetches && i < preloading->shards.next_n; i++)
         prefetch_shard(preloading->file, &preloading->shards.next[i], preloading->model_bytes);
     preloading->done(preloading->context);
 }
@@ -156,7 +154,7 @@ static void on_fetched(struct node_file_fetching *fetching, int code)
 static bool gives_up(struct node_file_fetching *fetching)
 {
     struct node_file_preloading *preloading = fetching->context;
-    return falls_back(preloading, file_fetch_lacks_space(fetching)) ||
+    return (!preloading->only_checks && falls_back(preloading, file_fetch_lacks_space(fetching))) ||
            preloading->is_abandoned(preloading->context);
 }
 
@@ -176,7 +174,11 @@ static void begin_preload(void *context)
                                                        .context = preloading};
     preloading->model_bytes =
         files_content(file, &content) ? content.length + preloading->shards.bytes : UINT64_MAX;
-    if (falls_back(preloading, false))
+
+    /* A file that only lacks its check needs no space and no network, so there is no reason to give up. */
+    preloading->only_checks = preloading->needs_descriptor && node_file_source_unchecked(file) > 0;
+
+    if (!preloading->only_checks && falls_back(preloading, false))
         preloading->done(preloading->context);
     else if (!preloading->needs_descriptor && node_file_source_is_local(file))
         on_fetched(&preloading->fetching, 0);

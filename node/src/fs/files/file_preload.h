@@ -2,7 +2,7 @@
  *
  * The *shards* of a file are the large files of its directory whose names differ from its own only in their digits. A preload
  * only saves time, so it has no errors. It gives up if the shards do not fit into the cache together, or if the disk is slower
- * than the network. */
+ * than the network. A local file is checked for its descriptor in any case. */
 #ifndef NODE_FILE_PRELOAD_H
 #define NODE_FILE_PRELOAD_H
 
@@ -22,15 +22,15 @@ struct node_file_shards {
 struct node_file_preloading {
     struct node_file *file;
     struct node_file_shards shards;
-    bool needs_descriptor;       /* The file is made ready for node_file_read_fd. */
-    bool is_required;            /* The file cannot be read on demand, so only is_abandoned ends the wait. */
-    void (*done)(void *context); /* Called once, on the loop. */
+    bool needs_descriptor;               /* The file is made ready for node_file_read_fd. */
+    void (*done)(void *context);         /* Called once, on the loop. */
     bool (*is_abandoned)(void *context); /* Polled on the loop. */
     void *context;
     /* private */
     struct node_post post;
     struct node_file_fetching fetching;
     uint64_t model_bytes; /* of all shards */
+    bool only_checks;
 };
 
 /* Any thread. */

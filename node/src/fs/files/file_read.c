@@ -78,13 +78,14 @@ static int read_draft(const struct file_version *version, bool verified, void *d
 
 /* The swarm hears of each chunk that was read, though it was here: so it knows how far a reader in order has
  * come, and brings what follows before he waits for it. */
-static void tell_read(struct node_file *file, const struct file_version *version, uint64_t offset, size_t n)
+static void tell_read(struct node_file *file, struct file_version *version, uint64_t offset, size_t n)
 {
     const struct replica_content_id *content = replica_contents_reader_id(version->reader);
     const uint32_t first = (uint32_t)(offset / REPLICA_CHUNK_SIZE),
                    end = (uint32_t)((offset + n) / REPLICA_CHUNK_SIZE);
     if (end > first && replica_contents_state(version->files->contents, content) == REPLICA_CONTENTS_PARTIAL)
         file_ahead_follow(file, content, (struct file_chunks){first, end - first});
+    file_check_ahead(file, version, offset, n);
 }
 
 static void count_read(struct node_file *file, const struct file_version *version, int code, uint64_t offset,

@@ -9,6 +9,7 @@
  *   file_read_later.c  reading what has to be fetched first
  *   file_preload.c  fetching whole shards before they are read
  *   file_ahead.c  telling the swarm how far a reader has come
+ *   file_check_ahead.c  checking cached chunks before a reader comes to them
  *   file_distant.c  connecting to distant voters ahead of a read
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
@@ -57,6 +58,7 @@ struct node_files {
     struct replica_list groups; /* files that are being written, by their view */
     struct file_uses uses;
     struct file_quotas quotas;
+    atomic_uint checks_ahead;  /* that are queued or running */
     pthread_mutex_t open_lock; /* the next one; taken before the lock of a draft */
     struct replica_list open;
     /* Loop only */
@@ -154,6 +156,10 @@ void file_lease_log(struct node_files *files); /* loop only */
  * reported in batches. */
 void file_ahead_follow(struct node_file *file, const struct replica_content_id *content,
                        struct file_chunks chunks);
+
+/* file_check_ahead.c */
+/* Any thread. That range of a content has been read. */
+void file_check_ahead(struct node_file *file, struct file_version *version, uint64_t offset, size_t n);
 
 /* file_fetch.c; loop only */
 #define FILE_DAMAGES_MAX 8 /* met by one fetch, or one read: then the disk is to blame */

@@ -284,6 +284,37 @@ int replica_contents_reader_check(struct replica_contents_reader *reader, uint64
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+static bool needs_check(struct replica_contents_reader *reader, uint32_t chunk)
+{
+    pthread_mutex_lock(&reader->store->lock);
+    const bool is_trusted = store_trust_has(reader->store, reader->item, chunk);
+    pthread_mutex_unlock(&reader->store->lock);
+    return !is_trusted;
+}
+
+int replica_contents_reader_check_range(struct replica_contents_reader *reader, struct replica_range range)
+{
+    const uint64_t end =
+        replica_min((uint64_t)range.first + range.count, replica_merkle_chunks(reader->id.length));
+    int rv = 0;
+
+    assert(reader->id.length > REPLICA_CONTENTS_PACKED_MAX);
+
+    uint8_t *buffer = malloc(replica_merkle_chunk_size(reader->id.length, 0));
+    if (buffer == NULL)
+        return REPLICA_E_NOMEM;
+
+    for (uint32_t chunk = range.first; rv == 0 && chunk < end; chunk++) {
+        size_t n;
+        if (needs_check(reader, chunk))
+            rv = replica_contents_reader_read(reader, buffer, REPLICA_CHUNK_SIZE, chunk * REPLICA_CHUNK_SIZE,
+                                              &n);
+    }
+
+    free(buffer);
+    return rv;
+}
+
 /* Each call returns a new descriptor, because its user may move its offset. */
 int replica_contents_reader_fd(struct replica_contents_reader *reader, int *ret_fd)
 {

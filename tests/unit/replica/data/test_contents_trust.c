@@ -211,6 +211,20 @@ static void a_check_for_a_descriptor_covers_holes(void **state)
     replica_contents_reader_close(&reader);
 }
 
+static void a_range_is_checked_up_to_the_end_of_the_content(void **state)
+{
+    struct fixture *fixture = *state;
+    const struct replica_content_id id = ingest(fixture->contents, fixture->bytes, SIZE);
+    restart(fixture);
+    damage_at(fixture, &id, 5, true /* silent */);
+    struct replica_contents_reader *reader = open_reader(fixture, &id);
+
+    assert_int_equal(replica_contents_reader_check_range(reader, (struct replica_range){1, 8}), 0);
+    assert_int_equal(replica_contents_reader_unchecked(reader), MIB);
+    assert_int_equal(replica_contents_reader_check_range(reader, REPLICA_RANGE_ALL), REPLICA_E_ABSENT);
+    replica_contents_reader_close(&reader);
+}
+
 static bool accept_loan(struct replica_contents_loan *loan, int handle)
 {
     (void)loan;
@@ -297,6 +311,7 @@ int main(void)
         FILES(a_check_lasts_a_day_also_in_an_open_reader),
         FILES(a_verification_starts_a_new_day),
         FILES(a_check_for_a_descriptor_covers_holes),
+        FILES(a_range_is_checked_up_to_the_end_of_the_content),
         FILES(only_checked_chunks_are_lent),
         FILES(every_arrival_records_the_checksums),
         FILES(missing_or_wrong_checksums_are_no_damage_and_are_learnt),

@@ -388,6 +388,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
 
 void mount_file_on_release(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
+    passthrough_note_release(fuse_req_userdata(req), number);
     mount_saves_release(fuse_req_userdata(req), number, info);
     fuse_reply_err(req, 0);
 }

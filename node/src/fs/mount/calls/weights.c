@@ -118,7 +118,6 @@ bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t i
         (struct waiting_open){.job = {.run = run_reply, .done = free_open},
                               .preloading = {.file = inode->file,
                                              .needs_descriptor = is_required || atomic_load(&mount->passes),
-                                             .is_required = is_required,
                                              .done = on_preloaded,
                                              .is_abandoned = is_abandoned,
                                              .context = open},

@@ -3,6 +3,7 @@
 
 #include "fs/files/file_source.h"
 #include "fs/mount/calls/handles.h"
+#include "fs/mount/calls/opened.h"
 #include "fs/mount/kernel/repair.h"
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
@@ -176,6 +177,24 @@ int32_t passthrough_open(struct node_mount *mount, struct mount_inode *inode, ui
     pthread_mutex_unlock(&mount->inodes.lock);
     passthrough_close(mount, unused);
     return copy;
+}
+
+/* The pages of a load without passthrough are a second copy of the file. The next open with passthrough would have to drop them,
+ * which takes a third as long as its load. */
+void passthrough_note_release(struct node_mount *mount, uint64_t id)
+{
+    struct mount_inode *inode = atomic_load(&mount->passes) ? mount_inodes_use(&mount->inodes, id) : NULL;
+    if (inode == NULL)
+        return;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool has_pages = passthrough_has_alias(mount, inode) && inode->opens == 1 && inode->copy == 0;
+    pthread_mutex_unlock(&mount->inodes.lock);
+
+    if (has_pages && node_file_source_unchecked(inode->file) <= NODE_FILE_BRIEF_CHECK_MAX &&
+        node_file_source_is_whole(inode->file))
+        mount_pages_drop(mount, inode);
+    mount_inodes_leave(&mount->inodes, inode);
 }
 
 /* 0: there is none. */

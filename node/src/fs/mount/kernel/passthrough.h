@@ -34,6 +34,9 @@ bool passthrough_awaits_check(struct node_mount *mount, struct mount_inode *inod
 int32_t passthrough_open(struct node_mount *mount, struct mount_inode *inode, uint64_t id);
 void passthrough_close(struct node_mount *mount, int32_t copy); /* 0: nothing */
 
+/* A handle of that node id is about to be closed. */
+void passthrough_note_release(struct node_mount *mount, uint64_t id);
+
 /* As fuse_reply_open. */
 int passthrough_reply(fuse_req_t req, const struct fuse_file_info *info, int32_t copy);
 

@@ -97,6 +97,7 @@ class Conflicts(TwoMounts):
                 write(f"{self.a}/{name}", b"between")
             self.commit(self.first)
             continued.write(b"ended later")
+        os.link(f"{self.b}/continued", f"{self.b}/best")
         os.utime(f"{self.b}/touched")
         os.utime(f"{self.b}/continued", (1, 1))
         self.second.cli("ls", self.volume)
@@ -145,7 +146,7 @@ class Conflicts(TwoMounts):
         self.second.cli("commit", self.b)
         self.assertEqual(rows(f"{self.published()}/d/study.db"), ["zero", "one", "two"])
 
-    def test_a_reader_spares_the_writers_journal(self):
+    def test_a_reader_publishes_nothing_and_spares_the_writers_journal(self):
         def create(top):
             with contextlib.closing(sqlite3.connect(f"{top}/study.db")) as database:
                 database.executescript("pragma journal_mode=wal; create table trials (name)")
@@ -166,7 +167,7 @@ class Conflicts(TwoMounts):
         self.commit(self.first)
 
         top = self.published()
-        self.assertEqual((os.listdir(top), os.path.exists(f"{top}/d/study.db-wal")), (["d"], True))
+        self.assertEqual((os.listdir(top), sorted(os.listdir(f"{top}/d"))), (["d"], ["study.db", "study.db-wal"]))
         self.assertEqual(rows(f"{top}/d/study.db"), ["one", "two"])
 
 

@@ -121,31 +121,38 @@ class SharedLog(unittest.TestCase):
         cls.node.wait_cluster()
 
     def run_failing_job(self, log, script):
-        """`log` is the committed log, or None. Returns the volume's checkpoint afterwards."""
+        """`log` is the committed log, or None. Returns the volume's checkpoint and log afterwards."""
         volume, top = next(NAMES), f"{self.node.directory}/job"
         self.voter.cli("volume", "create", volume)
         self.voter.cli("put", volume, "-", "/last.pt", input=b"old")
         if log is not None:
             self.voter.cli("put", volume, "-", "/log", input=log)
 
+        def published(path):
+            return self.voter.cli("cat", volume, path).stdout
+
         rival = shlex.join([remora.REMORA, "--socket", self.voter.socket, "put", "--force", volume, "-", "/log"])
         job = f"cd {top} && printf new >last.pt && {script} && echo rival | {rival} && exit 143"
         self.node.cli("run", "-v", f"{volume}:{top}", "--", "sh", "-c", job, check=143)
 
-        wait_for("nothing is set aside", lambda: b"lost+found" in self.voter.cli("ls", volume).stdout)
-        self.assertEqual(self.voter.cli("cat", volume, "/log").stdout, b"rival\n")
-        return self.voter.cli("cat", volume, "/last.pt").stdout
+        wait_for("nothing is committed", lambda: b"lost+found" in self.voter.cli("ls", volume).stdout or published("/log") != b"rival\n")
+        return published("/last.pt"), published("/log")
 
     def test_a_conflict_in_the_log_spares_the_checkpoint(self):
         for name, log in ("new", None), ("of several chunks, and not cached", b"a line of the log\n" * 150_000):
             with self.subTest(name):
-                self.assertEqual(self.run_failing_job(log, "echo preempted >>log"), b"new")
+                self.assertEqual(self.run_failing_job(log, "echo preempted >>log"), (b"new", b"rival\npreempted\n"))
 
     def test_a_log_that_the_job_has_committed_itself_counts_too(self):
-        self.assertEqual(self.run_failing_job(None, "seq 1000 >log && sync . && printf newer >last.pt && echo end >>log"), b"newer")
+        script = "seq 1000 >log && sync . && printf newer >last.pt && echo end >>log"
+        self.assertEqual(self.run_failing_job(None, script), (b"newer", b"rival\nend\n"))
+
+    def test_a_log_without_o_append_is_set_aside_alone(self):
+        script = "exec 3>log && seq 1000 >&3 && sync . && printf newer >last.pt && echo end >&3 && exec 3>&-"
+        self.assertEqual(self.run_failing_job(None, script), (b"newer", b"rival\n"))
 
     def test_binary_records_keep_all_changes_together(self):
-        self.assertEqual(self.run_failing_job(b"header", r"printf '\001\002' >>log"), b"old")
+        self.assertEqual(self.run_failing_job(b"header", r"printf '\001\002' >>log"), (b"old", b"rival\n"))
 
 
 @NEEDS

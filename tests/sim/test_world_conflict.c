@@ -284,7 +284,7 @@ static void a_save_that_has_lost_does_not_make_the_next_one_lose(void **state)
 static void only_an_explicit_commit_overrides_a_later_save(void **state)
 {
     (void)state;
-    for (enum replica_commit_cause cause = 0; cause <= REPLICA_COMMIT_OWN_SYNC; cause++) {
+    for (enum replica_commit_cause cause = 0; cause <= REPLICA_COMMIT_SUCCESS; cause++) {
         begin("model", "step 50");
         save(STALE, "model", "step 100");
         save(OTHER, "model", "step 9000");
@@ -575,6 +575,65 @@ static void the_writer_keeps_its_own_version_of_a_merged_log(void **state)
     free(own);
 }
 
+static int count_lost(void *context, struct replica_path path, const struct replica_version *version)
+{
+    (void)path;
+    (void)version;
+    ++*(size_t *)context;
+    return 0;
+}
+
+static void a_save_over_a_merged_log_reports_the_other_lines(void **state)
+{
+    (void)state;
+    for (int is_explicit = 0; is_explicit < 2; is_explicit++) {
+        size_t lost_n = 0;
+        begin("log", "head\n");
+        append(OTHER, "log", "a1\n");
+        commit(OTHER);
+        append(STALE, "log", "b1\n");
+        commit(STALE);
+
+        save(STALE, "log", "edited\n");
+        commit_with(STALE, is_explicit ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER);
+        see("log", "edited\n");
+
+        const struct replica_volume *volume =
+            gossip_peer_volume(world_peer(three.world, JUDGE), &three.volume);
+        assert_int_equal(replica_map_history_lost(replica_volume_map(volume), count_lost, &lost_n), 0);
+        assert_int_equal(lost_n, 1);
+        end();
+    }
+}
+
+/* The view of OTHER keeps the removal in the sequencer's map. */
+static void a_removal_that_this_node_has_forgotten_blocks_no_append(void **state)
+{
+    (void)state;
+    struct world_options options;
+    world_options_default(&options);
+    options.seed = 1;
+    options.nodes = NODES;
+    options.configure = test_forget_soon;
+    test_three_begin(&three, &options);
+
+    test_publish(&three, THIRD, "log", "old\n");
+    reload(OTHER);
+    edit(THIRD, remove_path, (struct change){.path = "log"});
+    commit(THIRD);
+    for (int i = 0; i < 10; i++) {
+        test_publish(&three, THIRD, "other", "moves the floor");
+        reload(STALE);
+        world_run_for(three.world, 3 * TEST_SHORT_MS);
+    }
+
+    append(STALE, "log", "new\n");
+    commit(STALE);
+    assert_true(was_conditional(STALE));
+    see("log", "new\n");
+    end();
+}
+
 static void a_binary_append_is_a_save(void **state)
 {
     (void)state;
@@ -666,6 +725,29 @@ static void a_database_and_its_journal_conflict_as_one(void **state)
     }
 }
 
+static void a_database_is_removed_with_its_journal_or_not_at_all(void **state)
+{
+    (void)state;
+    for (int is_removal_later = 0; is_removal_later < 2; is_removal_later++) {
+        begin("db", page_of('0'));
+        test_publish(&three, OTHER, "db-wal", "row 0");
+        reload(STALE);
+
+        if (is_removal_later)
+            change_in_place(OTHER, "db-wal", "row 0, row a");
+        edit(STALE, remove_path, (struct change){.path = "db"});
+        edit(STALE, remove_path, (struct change){.path = "db-wal"});
+        if (!is_removal_later)
+            change_in_place(OTHER, "db-wal", "row 0, row a");
+        commit(OTHER);
+        commit(STALE);
+
+        assert_int_equal(mode_of("db") == 0, is_removal_later);
+        assert_int_equal(mode_of("db-wal") == 0, is_removal_later);
+        end();
+    }
+}
+
 static void two_jobs_that_create_one_database_conflict(void **state)
 {
     (void)state;
@@ -693,6 +775,7 @@ static void a_reader_leaves_the_journal_of_a_writer_alone(void **state)
         commit(is_first ? STALE : OTHER);
         commit(is_first ? OTHER : STALE);
         see("db-wal", "row a");
+        assert_int_equal(mode_of("db-shm"), 0);
 
         edit(STALE, remove_path, (struct change){.path = "db-wal"});
         edit(STALE, remove_path, (struct change){.path = "db-shm"});
@@ -721,11 +804,14 @@ int main(void)
         cmocka_unit_test(writers_that_create_one_log_at_the_same_time_keep_all_lines),
         cmocka_unit_test(a_merged_log_survives_reloads_and_restarts),
         cmocka_unit_test(the_writer_keeps_its_own_version_of_a_merged_log),
+        cmocka_unit_test(a_save_over_a_merged_log_reports_the_other_lines),
+        cmocka_unit_test(a_removal_that_this_node_has_forgotten_blocks_no_append),
         cmocka_unit_test(a_binary_append_is_a_save),
         cmocka_unit_test(a_change_in_place_gets_a_copy_that_follows_it),
         cmocka_unit_test(equal_data_is_no_conflict),
         cmocka_unit_test(a_file_that_the_view_has_saved_stays_a_save),
         cmocka_unit_test(a_database_and_its_journal_conflict_as_one),
+        cmocka_unit_test(a_database_is_removed_with_its_journal_or_not_at_all),
         cmocka_unit_test(two_jobs_that_create_one_database_conflict),
         cmocka_unit_test(a_reader_leaves_the_journal_of_a_writer_alone),
     };

@@ -31,6 +31,12 @@ enum replica_reconcile_policy {
     REPLICA_RECONCILE_STRICT, /* The same for a caller who has to hear of each conflict. Nothing is merged. */
 };
 
+/* Whether the commit's own conditions refuse each conflict that is not merged. */
+static inline bool replica_reconcile_is_guarded(enum replica_reconcile_policy policy)
+{
+    return policy == REPLICA_RECONCILE_MERGE || policy == REPLICA_RECONCILE_STRICT;
+}
+
 /* All pointers are borrowed for one call. */
 struct replica_reconcile_step {
     struct replica_view *view; /* Its commit is frozen, and its drafts are settled. */
@@ -66,7 +72,7 @@ void replica_view_reconcile_destroy(struct replica_reconciliation **reconciliati
  * again). */
 int replica_view_reconcile(struct replica_reconciliation *reconciliation,
                            const struct replica_reconcile_step *step);
-/* The missing content cannot be fetched, so the append gets a copy instead. */
+/* The missing content cannot be fetched, so this append gets a copy instead, and so does each further one that lacks data. */
 void replica_view_reconcile_give_up(struct replica_reconciliation *reconciliation);
 
 /* Borrowed. */
@@ -76,6 +82,8 @@ replica_view_reconcile_result(const struct replica_reconciliation *reconciliatio
 int replica_view_reconcile_add_conditions(const struct replica_reconciliation *reconciliation,
                                           struct replica_buffer *conditions);
 
+/* Whether the view shows anything else than its commits have published. */
+bool replica_view_reconcile_has_any_diverged(const struct replica_view *view);
 /* Whether the draft is that of a file whose earlier writes only this node has in this form. Its content must then not rest on
  * those (replica/contents_derived.h). */
 bool replica_view_reconcile_has_diverged(struct replica_view *view, uint64_t draft);

@@ -76,7 +76,10 @@ struct replica_view_writers {
     bool are_alive;                /* A mount can still take writes. */
     bool are_leaving;              /* That mount is ending, so no program can return to an abandoned file. */
     struct replica_path_set files; /* that are held */
+    /* Open files that have the name of a database's index, or are empty and have that of a journal (replica/journal.h). */
+    struct replica_path_set journals;
 };
+void replica_view_unfinished_close_writers(struct replica_view_writers *writers);
 
 struct replica_view_writers_hook {
     /* Called in the step in which a commit begins. It may bring marks up to date. `writers` starts zeroed. */

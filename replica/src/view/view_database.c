@@ -2,9 +2,11 @@
  * write-ahead log for hours, and DuckDB likewise.
  *
  * A program that only reads a SQLite database also creates an empty log and an index in shared memory, and removes them when it closes
- * the database (https://www.sqlite.org/walformat.html). Those are no changes, and must not touch another writer's files. */
+ * the database (https://www.sqlite.org/walformat.html). Those are no changes, and must not touch another writer's files. While
+ * they are open they stay uncommitted, so that a reload keeps them. If a killed reader leaves them behind, their ops are dropped. */
 #include "view/view_intent.h"
 #include "view/view_reconcile.h"
+#include "view/view_unfinished.h"
 
 #include "replica/error.h"
 #include "replica/journal.h"
@@ -19,6 +21,7 @@
 struct member {
     struct view_sides sides; /* If the commit has no op for the member, `op` is what the view shows. */
     struct replica_version shown;
+    bool has_op;
     char text[REPLICA_PATH_MAX + REPLICA_JOURNAL_SUFFIX_MAX];
 };
 
@@ -36,7 +39,7 @@ static bool has_size_of_database(const struct replica_entry *entry)
 
 bool view_database_may_have(const struct replica_view *view, const struct replica_op *op)
 {
-    if (op->target != REPLICA_TARGET_PATH || REPLICA_MUTANT(CONFLICT_JOURNALS_APART))
+    if (op->target != REPLICA_TARGET_PATH)
         return false;
     if (replica_journal_owner_size(op->path) > 0)
         return true;
@@ -68,7 +71,8 @@ static int read_ours(struct replica_view *view, struct member *member, bool *ret
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
     }
 
-    if (rv == 0 && view_record_is_frozen(view, record.generation)) {
+    member->has_op = rv == 0 && view_record_is_frozen(view, record.generation);
+    if (member->has_op) {
         if (record.derived)
             rv = view_graft_derived_base(view, &name, record.generation, &record);
         if (rv == 0)
@@ -109,7 +113,17 @@ static int add_member(struct replica_reconciliation *reconciliation, struct unit
     return rv;
 }
 
-/* Errors: NOTFOUND (the view shows no database there). */
+/* The database as the view has it, or had it before it removed or renamed it. NULL: there is none. */
+static const struct replica_entry *find_database(const struct view_sides *sides)
+{
+    const struct replica_entry *file = view_sides_ours(sides);
+
+    if (file == NULL)
+        file = view_sides_entry(&sides->seen);
+    return file != NULL && has_size_of_database(file) ? file : NULL;
+}
+
+/* Errors: NOTFOUND (there is no database). */
 static int read_unit(struct replica_reconciliation *reconciliation, struct replica_path database,
                      struct unit *unit)
 {
@@ -117,8 +131,7 @@ static int read_unit(struct replica_reconciliation *reconciliation, struct repli
     if (rv != 0)
         return rv;
 
-    const struct replica_entry *file = view_sides_ours(&unit->members[0].sides);
-    if (unit->n == 0 || file == NULL || !has_size_of_database(file))
+    if (unit->n == 0 || find_database(&unit->members[0].sides) == NULL)
         return REPLICA_E_NOTFOUND;
 
     for (size_t i = 0; i < REPLICA_JOURNAL_KINDS && rv == 0; i++)
@@ -152,19 +165,60 @@ static bool is_changed(const struct view_sides *sides)
     return differ(view_sides_ours(sides), view_sides_entry(&sides->seen));
 }
 
+static bool has_changes(const struct unit *unit)
+{
+    for (size_t i = 0; i < unit->n; i++)
+        if (is_changed(&unit->members[i].sides))
+            return true;
+    return false;
+}
+
+static bool is_changed_by_them(const struct view_sides *sides)
+{
+    return sides->is_unseen && differ(view_sides_entry(&sides->seen), view_sides_entry(&sides->theirs));
+}
+
 /* Both writers have changed the unit, with different results. */
 static bool has_conflict(const struct unit *unit)
 {
-    bool is_changed_by_them = false, is_different = false;
+    bool has_rival = false, is_different = false;
 
     for (size_t i = 0; i < unit->n; i++) {
         const struct view_sides *sides = &unit->members[i].sides;
-        const struct replica_entry *theirs = view_sides_entry(&sides->theirs);
 
-        is_changed_by_them |= sides->is_unseen && differ(view_sides_entry(&sides->seen), theirs);
-        is_different |= differ(view_sides_ours(sides), theirs);
+        has_rival |= is_changed_by_them(sides);
+        is_different |= differ(view_sides_ours(sides), view_sides_entry(&sides->theirs));
     }
-    return is_changed_by_them && is_different;
+    return has_rival && is_different;
+}
+
+/* A removal takes all that the other writer has changed, or nothing. Half of a unit would be useless. */
+static bool removal_wins(const struct replica_reconciliation *reconciliation, const struct unit *unit)
+{
+    for (size_t i = 0; i < unit->n; i++) {
+        const struct member *member = &unit->members[i];
+        struct view_sides sides = member->sides;
+
+        if (!is_changed_by_them(&sides) || sides.theirs.tombstone)
+            continue;
+        if (sides.intent.written_ms == 0)
+            sides.intent.written_ms = reconciliation->step->view->frozen.time_ms;
+        if (!member->has_op || view_verdict_find(reconciliation, &sides).verdict != VIEW_WINS)
+            return false;
+    }
+    return true;
+}
+
+/* One op stands for all members that the commit changes. */
+static bool is_first_change(const struct unit *unit, const struct view_sides *sides)
+{
+    size_t i = 0;
+
+    while (i + 1 < unit->n && !is_changed(&unit->members[i].sides))
+        i++;
+
+    const struct replica_path first = unit->members[i].sides.op.path;
+    return replica_bytes_compare(first.text, first.size, sides->op.path.text, sides->op.path.size) == 0;
 }
 
 /* The copy needs the unchanged members too. */
@@ -209,7 +263,8 @@ static int rule_on_member(struct replica_reconciliation *reconciliation, const s
     const bool is_empty = unless_empty(view_sides_ours(sides)) == NULL;
 
     if (is_index || (!is_database && is_empty && !is_changed(sides))) {
-        ruling->verdict = sides->is_unseen ? VIEW_YIELDS : VIEW_STANDS;
+        const bool is_of_reader = !sides->op.tombstone && !has_changes(unit) && sides->theirs.tombstone;
+        ruling->verdict = sides->is_unseen || is_of_reader ? VIEW_YIELDS : VIEW_STANDS;
         ruling->needs_conditions = true;
         return 0;
     }
@@ -219,13 +274,21 @@ static int rule_on_member(struct replica_reconciliation *reconciliation, const s
         return 0;
 
     ruling->needs_conditions = true;
-    if (has_conflict(unit)) {
-        ruling->verdict = VIEW_YIELDS;
-        return copy_unit(reconciliation, unit);
+    if (!has_conflict(unit)) {
+        ruling->verdict = sides->is_unseen ? VIEW_FOLLOWS : VIEW_STANDS;
+        return require_unit(reconciliation, unit);
     }
 
-    ruling->verdict = sides->is_unseen ? VIEW_FOLLOWS : VIEW_STANDS;
-    return require_unit(reconciliation, unit);
+    /* The view has removed the database or renamed it, so there is nothing to copy. */
+    if (unit->members[0].sides.op.tombstone) {
+        if (removal_wins(reconciliation, unit))
+            return require_unit(reconciliation, unit);
+        ruling->verdict = VIEW_YIELDS;
+        return 0;
+    }
+
+    ruling->verdict = VIEW_YIELDS;
+    return is_first_change(unit, sides) ? copy_unit(reconciliation, unit) : 0;
 }
 
 int view_database_rule(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
@@ -234,14 +297,17 @@ int view_database_rule(struct replica_reconciliation *reconciliation, const stru
     struct replica_path database = sides->op.path;
     struct unit unit = {.n = 0};
 
-    if (!view_database_may_have(reconciliation->step->view, &sides->op) ||
-        reconciliation->policy == REPLICA_RECONCILE_STRICT)
+    if (sides->op.target != REPLICA_TARGET_PATH || reconciliation->policy == REPLICA_RECONCILE_STRICT ||
+        REPLICA_MUTANT(CONFLICT_JOURNALS_APART))
         return 0;
 
+    /* Reading a unit is expensive, so a file has to look like a database, and to get other data. */
     const bool is_journal = replica_journal_owner_size(database) > 0;
     if (is_journal)
         database.size = replica_journal_owner_size(database);
-    else if (!ruling->writes_data)
+    else if (find_database(sides) == NULL || !is_changed(sides))
+        return 0;
+    else if (!sides->op.tombstone && !view_database_may_have(reconciliation->step->view, &sides->op))
         return 0;
 
     int rv = read_unit(reconciliation, database, &unit);
@@ -250,4 +316,47 @@ int view_database_rule(struct replica_reconciliation *reconciliation, const stru
 
     close_unit(&unit);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Open journals */
+
+/* A writer fills the journal before it changes the database. If that has a draft already, both may be written before they are frozen. */
+static int is_needless(struct replica_view *view, struct replica_path journal, bool *ret_is)
+{
+    const struct replica_path database = {journal.text, replica_journal_owner_size(journal)};
+    enum replica_view_file_state of_journal, of_database;
+    struct replica_version version = {0};
+    assert(database.size > 0);
+
+    int rv = replica_view_lookup(view, database, &version);
+    *ret_is = rv == 0 && version.entry.kind == REPLICA_KIND_FILE;
+    replica_version_close(&version);
+    if (!*ret_is || replica_journal_is_index(journal))
+        return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
+
+    rv = replica_view_unfinished_state(view, journal, &of_journal);
+    if (rv == 0)
+        rv = replica_view_unfinished_state(view, database, &of_database);
+
+    /* Emptying a journal that other nodes have is a change. */
+    *ret_is = rv == 0 && of_journal == REPLICA_VIEW_FILE_NEW && of_database == REPLICA_VIEW_FILE_CLEAN;
+    return rv;
+}
+
+int view_database_withhold(struct replica_view *view, const struct replica_path_set *journals,
+                           struct replica_path_set *withheld)
+{
+    int rv = 0;
+
+    for (size_t i = 0; i < journals->n && rv == 0; i++) {
+        const struct replica_path journal = replica_path_set_at(journals, i);
+        bool is_withheld = false;
+
+        /* The path of a file with the name "-wal" would end in a slash. */
+        if (replica_path_is_canonical(journal.text, replica_journal_owner_size(journal)))
+            rv = is_needless(view, journal, &is_withheld);
+        if (rv == 0 && is_withheld)
+            rv = replica_path_set_add(withheld, journal);
+    }
+    return rv;
 }

@@ -138,6 +138,11 @@ bool view_diverged_keeps(const struct replica_view *view, const uint8_t *target,
     return is_shown && !is_published;
 }
 
+bool replica_view_reconcile_has_any_diverged(const struct replica_view *view)
+{
+    return view->has_diverged;
+}
+
 bool replica_view_reconcile_has_diverged(struct replica_view *view, uint64_t draft)
 {
     struct map_key prefix;

@@ -3,6 +3,7 @@
 #include "replica/error.h"
 #include "replica/journal.h"
 #include "replica/mutant.h"
+#include "replica/number.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
@@ -115,19 +116,27 @@ int replica_view_intent_note_save(struct replica_view *view, struct replica_path
     return note_file(view, path, note_save, log);
 }
 
+/* A file that takes the place of a removed one replaces that, however it is written. */
+static bool is_new(const struct view_record *record)
+{
+    return record->base_generation == 0 && replica_stamp_is_zero(&record->base);
+}
+
+/* A program may create its log before it opens it. */
 static void note_append(const struct replica_view *view, struct view_record *record)
 {
+    const bool is_empty = record->entry.kind == REPLICA_KIND_FILE && record->entry.size == 0;
+
     (void)view;
-    if (record->trace.intent.kind == ENTRY_EDIT)
+    if (record->trace.intent.kind == ENTRY_EDIT || (is_new(record) && is_empty))
         record->trace.intent.kind = ENTRY_APPEND;
 }
 
-/* A file that takes the place of a removed one replaces that, however it is written. */
 static void note_created(const struct replica_view *view, struct view_record *record)
 {
     (void)view;
     record->trace.is_appended = true;
-    if (record->base_generation == 0 && replica_stamp_is_zero(&record->base))
+    if (is_new(record))
         record->trace.intent.kind = ENTRY_APPEND;
 }
 
@@ -175,6 +184,21 @@ static void add_older(struct entry_intent *intent, const struct entry_intent *ol
         intent->written_ms = older->written_ms;
 }
 
+/* The writes to a file with hard links go to its object, also those that followed the save of this name. */
+static int add_writes_of_object(struct replica_view *view, const struct replica_id *id,
+                                struct entry_intent *intent)
+{
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = *id};
+    struct view_record object = {0};
+
+    const int rv = view_record_find_at(view, &name, view->frozen.high, &object);
+    if (rv == 0 && view_record_is_frozen(view, object.generation))
+        intent->written_ms = replica_max(intent->written_ms, object.trace.intent.written_ms);
+
+    view_record_close(&object);
+    return rv;
+}
+
 int view_intent_of_commit(struct replica_view *view, const struct replica_target_name *name,
                           struct entry_intent *ret_intent)
 {
@@ -195,6 +219,8 @@ int view_intent_of_commit(struct replica_view *view, const struct replica_target
                       !record.tombstone && !map_apply_keeps_bytes(&record.entry, &older.entry));
     }
 
+    if (rv == 0 && !record.derived && !record.tombstone && record.entry.kind == REPLICA_KIND_LINK)
+        rv = add_writes_of_object(view, &record.entry.object, ret_intent);
     if (REPLICA_MUTANT(CONFLICT_ALL_ARE_SAVES))
         ret_intent->kind = ENTRY_SAVE;
 

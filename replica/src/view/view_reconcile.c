@@ -26,6 +26,9 @@ struct replica_reconciliation *replica_view_reconcile_new(const struct replica_v
     reconciliation->trusts_clock = trusts_clock;
     reconciliation->apply_seq = state->applied_seq;
     reconciliation->result.applied = state->applied;
+
+    /* The sequencer may still have the removals that this replica has forgotten. */
+    reconciliation->removed_hlc = replica_max(state->floor, state->swept_floor);
     reconciliation->result.oldest_write_ms = UINT64_MAX;
     return reconciliation;
 }
@@ -73,9 +76,6 @@ static int join_appends(struct replica_reconciliation *reconciliation, const str
         .tail = sides->op.entry.blob,
         .tail_offset = seen != NULL ? seen->size : 0};
 
-    if (reconciliation->has_given_up)
-        return REPLICA_E_REFUSED;
-
     if (parts.head.kind == REPLICA_BLOB_CONTENT) {
         result->missing = parts.head.content;
         if (keep_content(&result->sources, &result->sources_n, &reconciliation->sources_capacity,
@@ -87,6 +87,8 @@ static int join_appends(struct replica_reconciliation *reconciliation, const str
     if (keep_content(&result->joined, &result->joined_n, &reconciliation->joined_capacity,
                      &join->blob.content) != 0)
         return REPLICA_E_NOMEM;
+    if (rv == REPLICA_E_ABSENT && reconciliation->has_given_up)
+        return REPLICA_E_REFUSED;
     if (rv != 0)
         return rv;
 
@@ -141,30 +143,32 @@ static int make_copy(struct replica_reconciliation *reconciliation, const struct
     return rv != 0 ? rv : view_copies_add(reconciliation, &place, op);
 }
 
-/* Sets the base so that the condition UNCHANGED holds exactly in the state that was compared. */
+/* A base has two uses. The condition UNCHANGED holds if it is the live version. And the map marks a version as lost, which is the only
+ * way in which it is reported, if the op that replaces it has another base. */
 static int set_base(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                     enum view_verdict verdict, struct replica_op *op)
 {
     const struct replica_version *theirs = &sides->theirs;
     const struct replica_stamp live = theirs->tombstone ? (struct replica_stamp){0} : theirs->stamp;
     const struct replica_target_name name = view_name_of_op(op);
+    const bool replaces = verdict == VIEW_STANDS || verdict == VIEW_WINS;
 
-    /* The commit has conditions of its own, which must not take a merged version for the one that the view shows. */
-    if (verdict == VIEW_STANDS && reconciliation->policy >= REPLICA_RECONCILE_MERGE) {
-        if (sides->is_diverged && !theirs->tombstone)
-            op->base = (struct replica_stamp){0};
+    /* The view's own commit has published another writer's data there, which this op has not seen. */
+    if (replaces && sides->is_diverged && !theirs->tombstone)
+        op->base = (struct replica_stamp){0};
+
+    /* Its own conditions refuse the commit if the base is outdated, and a base that this node lacks is as good as the live one. */
+    if ((replaces && replica_reconcile_is_guarded(reconciliation->policy)) || sides->is_ahead)
         return 0;
-    }
 
     /* Directories never conflict, and the search for split ones needs their bases. */
     const bool are_directories = !op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY &&
                                  !theirs->tombstone && theirs->entry.kind == REPLICA_KIND_DIRECTORY;
-    if (sides->is_ahead || replica_stamp_compare(&op->base, &live) == 0 ||
-        (are_directories && verdict != VIEW_APPLIES))
+    if (replica_stamp_compare(&op->base, &live) == 0 || (are_directories && verdict != VIEW_APPLIES))
         return 0;
 
-    /* With its old base, the op makes their version a lost one. Beyond the limit of conditions it only stays in the history. */
-    if ((verdict == VIEW_WINS || verdict == VIEW_STANDS) && !theirs->tombstone) {
+    /* A condition on their version lets the op keep its outdated base. Beyond the limit of conditions, that version is not reported. */
+    if (replaces && !theirs->tombstone) {
         const int rv = view_sides_require(reconciliation, &name, theirs);
         if (rv != REPLICA_E_TOOBIG)
             return rv;
@@ -179,7 +183,9 @@ static void add_op(struct replica_reconciliation *reconciliation, struct replica
     const uint64_t commit_ms = reconciliation->step->view->frozen.time_ms;
 
     op->age_ms = commit_ms - replica_min(written_ms, commit_ms);
-    if (REPLICA_MUTANT(CONFLICT_BY_TIME_OF_COMMIT))
+
+    /* The members of a group may make equal changes, and their ops have to be equal too. */
+    if (reconciliation->policy == REPLICA_RECONCILE_STRICT || REPLICA_MUTANT(CONFLICT_BY_TIME_OF_COMMIT))
         op->age_ms = 0;
     replica_op_pack(&reconciliation->ops, op);
 
@@ -197,7 +203,9 @@ static int merge_entry(struct replica_reconciliation *reconciliation, const stru
 
     if (*verdict == VIEW_APPLIES) {
         op->entry = apply_attributes(sides);
-        if (replica_entry_equal(&op->entry, &sides->theirs.entry))
+
+        /* A commit of this view that is yet to be applied may have changed the attributes. */
+        if (replica_entry_equal(&op->entry, &sides->theirs.entry) && !view_sides_is_behind(reconciliation))
             *verdict = VIEW_YIELDS;
     }
 
@@ -223,9 +231,8 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
     if (rv != 0)
         return rv;
 
-    const bool is_published = ruling.verdict < VIEW_YIELDS;
-    if (!op.tombstone && sides->is_unseen &&
-        (!is_published || !replica_entry_equal(&op.entry, &sides->op.entry)))
+    const bool is_published = view_verdict_keeps_op(ruling.verdict);
+    if (!op.tombstone && (!is_published || !replica_entry_equal(&op.entry, &sides->op.entry)))
         rv = view_diverged_note(reconciliation->step->view, &sides->op, reconciliation->step->log);
     if (rv != 0 || ruling.verdict == VIEW_YIELDS)
         return rv;
@@ -255,6 +262,8 @@ static bool needs_comparison(const struct replica_reconciliation *reconciliation
     const struct replica_view *view = reconciliation->step->view;
 
     if (reconciliation->policy != REPLICA_RECONCILE_OVERRIDE || reconciliation->result.needs_conditions)
+        return true;
+    if (view->has_diverged && sides->intent.follows_commit)
         return true;
     return sides->intent.kind != ENTRY_SAVE || view_database_may_have(view, &sides->op);
 }
@@ -353,7 +362,6 @@ static int reconcile_some(struct replica_reconciliation *reconciliation)
             return rv;
 
         reconciliation->offset = reader.offset;
-        reconciliation->has_given_up = false;
         replica_lines_join_close(&reconciliation->join);
         if (reconciliation->has_skipped && reconciliation->result.needs_conditions)
             begin_again(reconciliation);

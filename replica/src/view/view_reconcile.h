@@ -52,6 +52,8 @@ static inline struct replica_target_name view_name_of_op(const struct replica_op
 
 /* view_sides.c */
 
+/* Whether the view has commits, or a snapshot, that the compared state lacks. */
+bool view_sides_is_behind(const struct replica_reconciliation *reconciliation);
 /* Reads the volume's version of a target. */
 int view_sides_read_theirs(struct replica_reconciliation *reconciliation,
                            const struct replica_target_name *name, struct replica_version *ret_version);
@@ -81,6 +83,11 @@ enum view_verdict {
     VIEW_LOSES,    /* It is an earlier save, and gets a copy. */
     VIEW_CONFLICTS /* It depends on data that has changed, and gets a copy. */
 };
+
+static inline bool view_verdict_keeps_op(enum view_verdict verdict)
+{
+    return verdict != VIEW_YIELDS && verdict != VIEW_LOSES && verdict != VIEW_CONFLICTS;
+}
 
 struct view_ruling {
     enum view_verdict verdict;

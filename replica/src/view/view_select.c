@@ -267,7 +267,7 @@ int replica_view_select(struct replica_view *view, const struct replica_view_sel
         rv = view_split_apply(&split, log);
     }
 
-    replica_path_set_close(&selecting.writers.files);
+    replica_view_unfinished_close_writers(&selecting.writers);
     return rv;
 }
 

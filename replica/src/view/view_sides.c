@@ -212,10 +212,18 @@ static bool is_unseen(const struct replica_view *view, const struct view_sides *
     return replica_stamp_compare(&theirs->stamp, &sides->op.base) > 0;
 }
 
+bool view_sides_is_behind(const struct replica_reconciliation *reconciliation)
+{
+    const struct replica_view_info *info = &reconciliation->step->view->info;
+    const struct replica_vector *applied = &reconciliation->result.applied;
+
+    return !replica_vector_covers(applied, &info->own) ||
+           !replica_vector_covers(applied, &info->options.vector);
+}
+
 int view_sides_find(struct replica_reconciliation *reconciliation, struct view_sides *sides)
 {
     const struct replica_view *view = reconciliation->step->view;
-    const struct replica_vector *applied = &reconciliation->result.applied;
     const struct replica_target_name name = view_name_of_op(&sides->op);
 
     int rv = view_sides_read_theirs(reconciliation, &name, &sides->theirs);
@@ -227,8 +235,7 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     /* If this node has all that the view has, an older version means that a rewind has taken the base away. */
     sides->is_unseen = is_unseen(view, sides);
     sides->is_ahead = !sides->is_unseen && replica_stamp_compare(&sides->theirs.stamp, &sides->op.base) < 0 &&
-                      !(replica_vector_covers(applied, &view->info.own) &&
-                        replica_vector_covers(applied, &view->info.options.vector));
+                      view_sides_is_behind(reconciliation);
 
     if (sides->is_unseen && !sides->theirs.tombstone && sides->theirs.entry.kind == REPLICA_KIND_LINK)
         return follow_link(reconciliation, sides);

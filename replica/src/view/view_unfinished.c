@@ -497,6 +497,12 @@ const struct replica_view *replica_view_unfinished_next_report(struct replica_vi
 
 /* Commits */
 
+void replica_view_unfinished_close_writers(struct replica_view_writers *writers)
+{
+    replica_path_set_close(&writers->files);
+    replica_path_set_close(&writers->journals);
+}
+
 void replica_view_unfinished_set_hook(struct replica_views *views, struct replica_view_writers_hook *hook)
 {
     views->writers_hook = hook;
@@ -580,7 +586,7 @@ int replica_view_unfinished_set_aside(struct replica_view *view, uint64_t time_m
         rv = review.leaving.n == 0 ? REPLICA_E_NOTFOUND
                                    : view_abandoned_set_aside(view, &review.leaving, time_ms, log);
 
-    replica_path_set_close(&writers.files);
+    replica_view_unfinished_close_writers(&writers);
     close_review(&review);
     return rv;
 }
@@ -669,7 +675,9 @@ static int freeze_reviewed(struct replica_view *view, const struct review *revie
         const bool has_removals = view_removals_review(view, &withheld, time_ms, log);
         view->has_frozen_abandoned =
             review->meant_n > 0 || (review->cause == REPLICA_COMMIT_REQUESTED && review->staying.n > 0);
-        rv = view_withhold_freeze(view, &withheld, has_removals, commit, time_ms, log);
+        rv = view_database_withhold(view, &review->writers->journals, &withheld);
+        if (rv == 0)
+            rv = view_withhold_freeze(view, &withheld, has_removals, commit, time_ms, log);
     }
 
     replica_path_set_close(&withheld);
@@ -701,7 +709,7 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
     if (rv == 0)
         rv = freeze_reviewed(view, &review, commit, time_ms, log);
 
-    replica_path_set_close(&writers.files);
+    replica_view_unfinished_close_writers(&writers);
     close_review(&review);
     if (rv != REPLICA_E_LIMIT)
         return rv;
@@ -723,7 +731,7 @@ int replica_view_unfinished_list_killed(struct replica_view *view, struct replic
     int rv = view_unfinished_find_writers(view, REPLICA_COMMIT_TIMER, log, &writers);
     if (rv == 0 && (!writers.are_alive || replica_view_leftover_exists(view)))
         rv = abandon_unclaimed(view, &writers, log);
-    replica_path_set_close(&writers.files);
+    replica_view_unfinished_close_writers(&writers);
 
     return rv != 0 ? rv : replica_view_unfinished_list_abandoned(view, paths);
 }

@@ -112,4 +112,8 @@ int view_withhold_freeze(struct replica_view *view, const struct replica_path_se
 int view_withhold_uncover_finished(struct replica_view *view, const struct replica_target_name *name,
                                    struct replica_kv_batch *log);
 
+/* view_database.c. Adds those of the open journals to `withheld` that no commit needs. Errors: also LIMIT. */
+int view_database_withhold(struct replica_view *view, const struct replica_path_set *journals,
+                           struct replica_path_set *withheld);
+
 #endif

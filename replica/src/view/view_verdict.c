@@ -106,6 +106,7 @@ static enum view_verdict judge_save(const struct replica_reconciliation *reconci
 static enum view_verdict judge_unseen(const struct replica_reconciliation *reconciliation,
                                       const struct view_sides *sides, enum deed deed)
 {
+    const struct replica_view *view = reconciliation->step->view;
     const struct replica_entry *ours = view_sides_ours(sides), *theirs = view_sides_entry(&sides->theirs);
     const bool has_data_changed = !view_sides_have_same_data(view_sides_entry(&sides->seen), theirs);
 
@@ -122,6 +123,10 @@ static enum view_verdict judge_unseen(const struct replica_reconciliation *recon
     case DEED_APPEND:
         if (!has_data_changed)
             return VIEW_FOLLOWS;
+
+        /* Their file may have our lines already, from a commit whose outcome the voters have forgotten. */
+        if (view->frozen.low <= view->generations.last[VIEW_FORGOTTEN])
+            return view_sides_have_same_data(ours, theirs) ? VIEW_FOLLOWS : VIEW_CONFLICTS;
 
         /* A removed path begins again with our text, but a removed object has no name for that. */
         if (theirs == NULL)

@@ -170,12 +170,13 @@ class Remote:
     # The reload
 
     def change_locally(self, reload: Reload) -> list[str]:
-        """Leaves uncommitted changes in files that are open for writing, and returns their paths."""
+        """Saves files that are open for writing, and returns their paths. Only a save replaces the other node's version."""
         paths = []
         for descriptor in list(self.program.descriptors):
             names = descriptor.file.names if descriptor.file is not None and descriptor.is_writable else []
             if names and reload.can_keep_local(names[0]) and self.draw.chance(0.6):
                 paths.append(names[0])
+                self.oracle.call(descriptor.pair, "truncate", descriptor.slot, 0)
                 self.oracle.call(descriptor.pair, *self.draw.choice((("write", descriptor.slot, self.draw.data()),
                                                                      ("utime", descriptor.slot, self.draw.mtime_ns()))))
         return paths

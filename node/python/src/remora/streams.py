@@ -103,7 +103,7 @@ class InPlace(io.RawIOBase):
         piece = bytes(memoryview(data).cast("B")[:CHUNK])
         if self._append:
             self._at = self.size
-        self._view.call("fs.write", writes=True, path=self.name, offset=self._at, data=piece)
+        self._view.call("fs.write", writes=True, path=self.name, offset=self._at, data=piece, append=self._append)
         self._at += len(piece)
         return len(piece)
 

@@ -378,7 +378,7 @@ class Volume(MissingInVolume):
         which is also made when the handle is dropped or the program exits. In modes `w` and `x`, a `with` block that raises
         creates no file. Modes `a` and `r+` modify that file directly, so their writes remain. If the handle moves to a
         commit in which another writer has changed such a file, a file with uncommitted changes keeps its data, and
-        `commit()` reports the conflict in `lost`. A file without them fails with ESTALE from then on, except in mode
+        `commit()` [resolves the conflict](merging.md). A file without them fails with ESTALE from then on, except in mode
         `a` if the other writer has only appended.
 
             with volume.open("model.safetensors", "rb") as file:
@@ -394,7 +394,7 @@ class Volume(MissingInVolume):
         writer = writers.open_writer(writers.Destination(self._view, str(path), parsed))
         with writers.abandoning(writer):
             if parsed.letter == "a":  # The draft keeps this version of the file in the view through reloads.
-                self._view.call("fs.write", writes=True, path=writer.destination.path, offset=0, data=b"")
+                self._view.call("fs.write", writes=True, path=writer.destination.path, offset=0, data=b"", append=True)
             file = writer if parsed.binary else writers.TextWriter(writer, **text)
         drafts.watch(self._view, file)
         return cast("IO[Any]", file)

@@ -13,6 +13,7 @@
 #include "fs/files/files.h"
 #include "fs/mount/mount.h"
 #include "replica/merkle.h"
+#include "replica/view_intent.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -25,7 +26,7 @@ struct writing {
     struct node_files *files;
     struct node_file_origin origin;
     struct api_path path;
-    bool create;
+    bool create, appends;
     bool attributes; /* fs.set: those of the params */
     bool truncates;  /* to new_size */
     bool dates;      /* with mtime_ns */
@@ -163,6 +164,7 @@ static void begin_draft(struct api_call *call)
                                      .keep = writing->truncates ? writing->new_size : UINT64_MAX,
                                      .offset = writing->truncates ? writing->new_size : writing->offset,
                                      .n = writing->n,
+                                     .appends = writing->appends,
                                      .timeout_ms = call->timeout_ms,
                                      .progress = on_progress,
                                      .done = on_begun,
@@ -226,6 +228,8 @@ static int edit_create(void *state, struct replica_view *view, struct replica_kv
         return rv == 0 ? REPLICA_E_STALE : rv;
     node_files_refresh(writing->files, &writing->entry);
     rv = replica_view_put(view, writing->path.path, &writing->entry, log);
+    if (rv == 0 && writing->appends)
+        rv = replica_view_intent_note_append(view, writing->path.path, true /* is_created */, log);
     if (rv == 0)
         node_file_named(writing->file, view);
     return rv;
@@ -293,7 +297,7 @@ static int read_write(struct api_call *call, struct writing *writing)
     if (API_PARAMS(call, API_UINT("offset", &writing->offset, INT64_MAX, API_REQUIRED),
                    API_BIN("data", &writing->data, &writing->n, API_REQUIRED, .max = API_DATA_MAX,
                            .must_be = "binary data of at most 1 MiB"),
-                   API_BOOL("create", &writing->create)) != 0)
+                   API_BOOL("create", &writing->create), API_BOOL("append", &writing->appends)) != 0)
         return REPLICA_E_INVALID;
     if (writing->offset <= REPLICA_CONTENT_SIZE_MAX - writing->n)
         return 0;

@@ -442,8 +442,7 @@ static void expire_later(struct commit *commit, struct gossip_time time, struct 
     commit->later_n = left;
 }
 
-/* It is one commit for all of its callers: it ends with the most patient. */
-static uint64_t deadline_of(const struct commit *commit)
+uint64_t quorum_writer_deadline(const struct commit *commit)
 {
     uint32_t timeout_ms = 0;
     for (size_t i = 0; i < commit->callers_n; i++)
@@ -480,7 +479,7 @@ static int check_time(struct gossip_quorum *quorum, struct commit *commit,
     int rv = quorum_writer_prepare_tick(quorum, commit, event, update);
     if (rv != 0 || commit->again)
         return rv;
-    const uint64_t deadline_ms = deadline_of(commit);
+    const uint64_t deadline_ms = quorum_writer_deadline(commit);
     if (commit->phase == COMMIT_MINTING &&
         (event->time.now_ms >= commit->retry_at_ms || event->time.now_ms >= deadline_ms)) {
         rv = quorum_writer_mint_look_for_own(quorum, commit, false, event->time, update);
@@ -754,7 +753,7 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
             quorum_writer_end_finish(quorum, commit, event->time, update);
         else if (event->kind == GOSSIP_QUORUM_EVENT_APPLIED && commit->phase == COMMIT_LOSING &&
                  !commit->again)
-            rv = quorum_writer_sequence_lose(quorum, commit, deadline_of(commit), update);
+            rv = quorum_writer_sequence_lose(quorum, commit, quorum_writer_deadline(commit), update);
     }
     return rv;
 }

@@ -120,8 +120,10 @@ struct commit_reconcile {
     uint64_t arrived;                 /* bytes of it */
     bool has_conditions;              /* It has added some … */
     size_t given_size;                /* … to so many bytes of the callers' conditions. */
-    /* These two outlast a repetition. */
+    /* These three outlast a repetition. */
     bool is_wary; /* Saves need conditions too. */
+    bool
+        is_plain; /* The sequencer refuses what this node's replica allows, so conditions would never hold. */
     unsigned repeats;
 };
 
@@ -210,6 +212,8 @@ void quorum_writer_answer_code(struct commit *commit, int code, const char *reas
 /* The callers' own timeouts are about progress, too. */
 void quorum_writer_tell_progress(const struct commit *commit, uint64_t bytes, uint64_t total,
                                  struct gossip_update *update);
+/* It is one commit for all of its callers: it ends with the most patient. */
+uint64_t quorum_writer_deadline(const struct commit *commit);
 /* The next retry is due soon. */
 void quorum_writer_set_retry(const struct gossip_quorum *quorum, struct commit *commit,
                              struct gossip_time time, struct gossip_update *update);

@@ -32,6 +32,9 @@ static const struct replica_reconcile_result *result_of(const struct commit *com
 
 static enum replica_reconcile_policy choose_policy(const struct commit *commit)
 {
+    /* A group keeps its rules. Its part only must not hide the conflict with a file that an earlier commit has merged. */
+    if (commit->role == COMMIT_PART)
+        return REPLICA_RECONCILE_STRICT;
     if (commit->has_leftovers || commit->has_abandoned)
         return REPLICA_RECONCILE_MERGE;
     if (replica_condition_needs_ops(commit->conditions.data, commit->conditions.size))
@@ -83,13 +86,23 @@ static void stop_fetching(struct commit *commit, struct gossip_update *update)
     commit->reconcile.wanted.length = 0;
 }
 
-/* An append needs the other writer's file. If that never arrives, the view's other changes must not wait for ever. */
-static void await_content(const struct gossip_quorum *quorum, struct commit *commit,
-                          struct gossip_update *update)
+static bool reaches_majority(const struct gossip_quorum *quorum, const struct commit *commit)
+{
+    const struct gossip_volume *volume = gossip_control_volume(quorum->control, &commit->volume);
+    size_t alive_n = 0;
+
+    for (size_t i = 0; volume != NULL && i < volume->configuration.voters_n; i++)
+        alive_n += gossip_member_is_alive(quorum->member, &volume->configuration.voters[i]);
+    return volume != NULL && 2 * alive_n > volume->configuration.voters_n;
+}
+
+/* An append needs the other writer's file. */
+static int await_content(struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
 {
     struct commit_reconcile *reconcile = &commit->reconcile;
     const struct replica_content_id *missing = &result_of(commit)->missing;
     const uint64_t arrived = replica_contents_part(quorum->table->contents, missing).present;
+    const uint64_t now_ms = quorum->time.now_ms;
 
     if (!replica_content_id_equal(&reconcile->wanted, missing)) {
         stop_fetching(commit, update);
@@ -100,12 +113,23 @@ static void await_content(const struct gossip_quorum *quorum, struct commit *com
 
     if (arrived != reconcile->arrived) {
         reconcile->arrived = arrived;
-        commit->progress_at_ms = quorum->time.now_ms;
+        commit->progress_at_ms = now_ms;
         quorum_writer_tell_progress(commit, arrived, missing->length, update);
     }
-    if (quorum->time.now_ms >= commit->progress_at_ms + quorum->options.deadline_ms)
+    gossip_update_wake(update, now_ms + FETCH_POLL_MS);
+
+    /* Voters that are alive do not supply it, so it is lost. The view's other changes must not wait for ever. */
+    if (now_ms >= commit->progress_at_ms + quorum->options.deadline_ms && reaches_majority(quorum, commit)) {
         replica_view_reconcile_give_up(reconcile->work);
-    gossip_update_wake(update, quorum->time.now_ms + FETCH_POLL_MS);
+        return 0;
+    }
+
+    if (now_ms < quorum_writer_deadline(commit))
+        return 0;
+    return quorum_writer_end_fail(quorum, commit, REPLICA_E_UNAVAILABLE,
+                                  "appended lines have to be merged with another writer's file, which no "
+                                  "storage node has supplied in time; the changes are kept",
+                                  update);
 }
 
 static int end_work(const struct gossip_quorum *quorum, struct commit *commit, struct gossip_update *update)
@@ -127,9 +151,10 @@ int quorum_writer_reconcile(struct gossip_quorum *quorum, struct commit *commit,
     struct commit_reconcile *reconcile = &commit->reconcile;
     assert(commit->phase == COMMIT_BUILDING);
 
-    /* Shared views and groups have rules of their own. */
-    if (reconcile->is_done || attached == NULL || commit->op_count == 0 || commit->role != COMMIT_PLAIN ||
+    if (reconcile->is_done || attached == NULL || commit->op_count == 0 ||
         replica_view_shared_is_enabled(view))
+        return 0;
+    if (commit->role != COMMIT_PLAIN && !replica_view_reconcile_has_any_diverged(view))
         return 0;
 
     int rv = reconcile->work == NULL ? begin_work(quorum, commit, attached->volume) : 0;
@@ -150,11 +175,9 @@ int quorum_writer_reconcile(struct gossip_quorum *quorum, struct commit *commit,
     if (rv == 0)
         return end_work(quorum, commit, update);
 
-    if (rv == REPLICA_E_ABSENT) {
-        await_content(quorum, commit, update);
-        return REPLICA_E_BUSY;
-    }
-    if (rv == REPLICA_E_NOSPACE)
+    if (rv == REPLICA_E_ABSENT)
+        rv = await_content(quorum, commit, update);
+    else if (rv == REPLICA_E_NOSPACE)
         rv = quorum_writer_end_fail(quorum, commit, rv,
                                     "there is no space on this node to merge appended lines with another "
                                     "writer's; the changes are kept: free disk space",
@@ -181,7 +204,7 @@ int quorum_writer_reconcile_add_conditions(const struct gossip_quorum *quorum, s
     if (result_of(commit)->has_merged)
         (void)replica_vector_join(&commit->deps, &result_of(commit)->applied);
 
-    if (reconcile->policy >= REPLICA_RECONCILE_MERGE)
+    if (replica_reconcile_is_guarded(reconcile->policy) || reconcile->is_plain)
         return 0;
 
     /* After a long upload to a bucket, a repetition would cost more than the sequencer does. */
@@ -197,11 +220,11 @@ int quorum_writer_reconcile_add_conditions(const struct gossip_quorum *quorum, s
     return replica_view_reconcile_add_conditions(reconcile->work, &commit->conditions);
 }
 
-/* Whether the commit would replace a write that another commit has published since its own writes. */
+/* Whether the voters have a commit that the reconciliation lacked, and that is too old to count as in flight. Only the highest stamps are
+ * compared. A missing commit below one that the replica had was concurrent with that one, and goes unnoticed. */
 static bool may_have_missed_rival(const struct gossip_quorum *quorum, const struct commit *commit)
 {
     const struct commit_reconcile *reconcile = &commit->reconcile;
-    const uint64_t now_ms = quorum->time.wall_ms;
     uint64_t known_hlc = 0;
 
     for (size_t i = 0; i < GOSSIP_SEATS_MAX; i++)
@@ -210,17 +233,23 @@ static bool may_have_missed_rival(const struct gossip_quorum *quorum, const stru
     if (known_hlc <= reconcile->seen_hlc)
         return false;
 
+    /* A rival matters only if it came after our writes, and it is missing only if it came after the replica's last commit. A time in the
+     * future is that of a wrong clock. */
+    uint64_t rival_ms_min = result_of(commit)->oldest_write_ms;
+    if (reconcile->seen_ms <= reconcile->began_ms)
+        rival_ms_min = replica_max(rival_ms_min, reconcile->seen_ms);
+
     /* The wall clock also counts the time for which this machine was suspended. */
-    const uint64_t seen_ms = reconcile->seen_ms <= reconcile->began_ms ? reconcile->seen_ms : 0;
-    return now_ms > replica_max(seen_ms, result_of(commit)->oldest_write_ms) + FLIGHT_MS;
+    return quorum->time.wall_ms > rival_ms_min + FLIGHT_MS;
 }
 
 bool quorum_writer_reconcile_is_late(const struct gossip_quorum *quorum, const struct commit *commit)
 {
     const struct commit_reconcile *reconcile = &commit->reconcile;
 
-    if (!reconcile->is_done || reconcile->has_conditions || reconcile->policy != REPLICA_RECONCILE_BY_TIME ||
-        !replica_stamp_is_zero(&commit->stamp) || REPLICA_MUTANT(CONFLICT_NEVER_LATE))
+    if (!reconcile->is_done || reconcile->has_conditions || reconcile->is_plain ||
+        reconcile->policy != REPLICA_RECONCILE_BY_TIME || !replica_stamp_is_zero(&commit->stamp) ||
+        REPLICA_MUTANT(CONFLICT_NEVER_LATE))
         return false;
     return may_have_missed_rival(quorum, commit);
 }
@@ -259,6 +288,10 @@ int quorum_writer_reconcile_repeat(struct gossip_quorum *quorum, struct commit *
     assert(view != NULL); /* A view with a commit in flight cannot be closed. */
     assert(replica_stamp_is_zero(&commit->stamp) || commit->phase == COMMIT_LOSING);
 
+    /* A refusal that has taught this node nothing would only be repeated. */
+    commit->reconcile.is_plain =
+        commit->phase == COMMIT_LOSING &&
+        replica_vector_covers(&result_of(commit)->applied, &commit->sequence.refused_at);
     commit->reconcile.is_wary = true;
     commit->reconcile.repeats++;
     quorum_writer_prepare_abandon(quorum, commit, update);
@@ -296,7 +329,8 @@ void quorum_writer_reconcile_end(struct commit *commit, struct gossip_update *up
 
     /* A repetition is for the same callers. */
     if (commit->callers_n > 0)
-        *reconcile = (struct commit_reconcile){.is_wary = reconcile->is_wary, .repeats = reconcile->repeats};
+        *reconcile = (struct commit_reconcile){
+            .is_wary = reconcile->is_wary, .is_plain = reconcile->is_plain, .repeats = reconcile->repeats};
     else
         *reconcile = (struct commit_reconcile){.work = NULL};
 }

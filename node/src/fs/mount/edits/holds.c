@@ -4,6 +4,7 @@
 
 #include "platform/process/log.h"
 #include "replica/error.h"
+#include "replica/journal.h"
 
 #include <assert.h>
 #include <string.h>
@@ -37,6 +38,28 @@ static bool will_commit_again(const struct node_mount *mount)
     return mount->mounts->leaving ? mount->mounts->keeps : mount->options.temporary;
 }
 
+/* Another thread may close the file meanwhile. */
+static bool is_void_journal(struct node_mount *mount, const struct mount_inode *inode,
+                            struct replica_path path)
+{
+    struct node_file_times times;
+
+    if (replica_journal_owner_size(path) == 0)
+        return false;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    struct node_file *file = inode->file;
+    if (file != NULL)
+        node_files_keep(file);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    if (file == NULL)
+        return false;
+
+    node_files_look(file, &times);
+    node_files_release(&file);
+    return times.size == 0 || replica_journal_is_index(path);
+}
+
 /* Errors: LIMIT, NOMEM. */
 static int add_writer(struct node_mount *mount, struct mount_inode *inode, enum replica_commit_cause cause,
                       struct replica_view_writers *writers)
@@ -46,6 +69,12 @@ static int add_writer(struct node_mount *mount, struct mount_inode *inode, enum 
 
     if (inode->standing != MOUNT_LINKED || mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
         return 0;
+
+    if (is_void_journal(mount, inode, path)) {
+        const int rv = replica_path_set_add(&writers->journals, path);
+        if (rv != 0)
+            return rv;
+    }
 
     /* Until a restored mount is resumed, nothing is known about its writers. */
     if (awaits_resuming(mount))

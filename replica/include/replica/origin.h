@@ -67,6 +67,7 @@ struct replica_origin_listing {
     uint64_t complete_hlc;
     /* Identifies the storage that had the files, if the origin can lose it and then look empty; else 0. */
     uint64_t medium;
+    bool is_public; /* The origin has shown that it needs no credentials. */
     /* Of the marker's version. These are not encoded. */
     struct replica_stamp stamp, base;
     uint64_t apply_seq;

@@ -183,11 +183,14 @@ void replica_origin_code_listing(struct replica_codec *c, struct replica_origin_
     replica_codec_uint(c, &listing->time_ms, UINT64_MAX);
     replica_codec_uint(c, &listing->skipped, UINT64_MAX);
     replica_codec_text(c, listing->revision, sizeof listing->revision);
-    if (replica_codec_has_more(c,
-                               listing->medium != 0 || (!listing->is_complete && listing->complete_hlc != 0)))
+
+    const bool needs_medium = listing->medium != 0 || listing->is_public;
+    if (replica_codec_has_more(c, needs_medium || (!listing->is_complete && listing->complete_hlc != 0)))
         replica_codec_uint(c, &listing->complete_hlc, UINT64_MAX);
-    if (replica_codec_has_more(c, listing->medium != 0))
+    if (replica_codec_has_more(c, needs_medium))
         replica_codec_uint(c, &listing->medium, UINT64_MAX);
+    if (replica_codec_has_more(c, listing->is_public))
+        replica_codec_bool(c, &listing->is_public);
     replica_codec_end(c);
     replica_codec_require(c, is_revision(listing->revision));
 }

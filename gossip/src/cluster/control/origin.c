@@ -1,5 +1,6 @@
 #include "gossip/origin.h"
 
+#include "gossip/origin_name.h"
 #include "gossip/scope.h"
 #include "replica/mutant.h"
 #include "replica/path.h"
@@ -87,9 +88,12 @@ const struct gossip_volume *gossip_origin_resolve(const struct gossip_control *c
     size_t best_rank = 0;
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
-        const size_t n = strlen(volume->origin.url), rank = 2 * n + (volume->origin.include[0] == '\0');
-        if (n == 0 || volume->deleted || strncmp(url, volume->origin.url, n) != 0 ||
-            (url[n] != '\0' && url[n] != '/') || !filter(context, volume))
+        char subject[GOSSIP_ORIGIN_SUBJECT_MAX + 1];
+
+        gossip_origin_name_subject(volume, subject);
+        const size_t n = strlen(subject), rank = 2 * n + (volume->origin.include[0] == '\0');
+        if (n == 0 || volume->deleted || strncmp(url, subject, n) != 0 || (url[n] != '\0' && url[n] != '/') ||
+            !filter(context, volume))
             continue;
         if (best == NULL || rank > best_rank ||
             (rank == best_rank && volume->created_ms < best->created_ms)) {

@@ -56,12 +56,15 @@ def parameters(interval: timedelta | None, include: Sequence[str] = (), **others
 def await_listing(socket: str, name: str, is_new: bool) -> None:
     """Deletes a new volume whose origin cannot be listed, because it would block an attempt with other options."""
     try:
-        call(socket, "volume.refresh", name=name, if_missing=True)
+        listing = call(socket, "volume.refresh", name=name, if_missing=True)
     except OSError as problem:
         if is_new and not isinstance(problem, (Unavailable, Indeterminate)):
             with contextlib.suppress(OSError):
                 call(socket, "volume.delete", name=name)
         raise
+
+    if is_new and not listing.get("public"):
+        _log.warning("the nodes of this cluster can now read the origin of volume %s; `remora volume delete %s` ends that", name, name)
 
 
 def open_path(socket: str, name: str, path: str, required: bool) -> None:

@@ -3,6 +3,7 @@
 #include "backends/origin/client.h"
 #include "backends/origin/object.h"
 #include "backends/origin/sample.h"
+#include "gossip/origin_name.h"
 #include "platform/config/glob.h"
 #include "platform/http/format.h"
 #include "platform/process/log.h"
@@ -25,6 +26,7 @@ struct session {
     struct node_origin_sample sample;
     struct node_glob_rule rules[GOSSIP_ORIGIN_INCLUDE_MAX / 2 + 1];
     size_t rules_n;
+    char selected[GOSSIP_ORIGIN_INCLUDE_MAX + 1]; /* the only name that the patterns select, or "" */
 };
 
 /* A key may have any bytes, so all but plain ASCII are percent-encoded. */
@@ -51,7 +53,8 @@ static int add_key(void *context, const struct replica_origin_key *key)
     struct node_origin_lister *lister = session->lister;
 
     lister->has_answered = true;
-    if (!replica_origin_scope_covers(lister->plan.scope, key->key))
+    if (!replica_origin_scope_covers(lister->plan.scope, key->key) ||
+        !replica_origin_scope_covers(session->selected, key->key))
         return 0;
     if (++lister->keys > KEYS_MAX) {
         s3_error_set(&session->listing.error, S3_E_OTHER,
@@ -63,6 +66,9 @@ static int add_key(void *context, const struct replica_origin_key *key)
 
     if (lister->is_first)
         node_origin_sample_offer(&session->sample, key, lister->plan.revision);
+    if (lister->take != NULL)
+        return lister->take(lister, key);
+
     const int rv = replica_origin_plan_add(&lister->plan, key);
     if (rv == REPLICA_E_TOOBIG)
         s3_error_set(&session->listing.error, S3_E_OTHER,
@@ -112,7 +118,7 @@ static bool names_object(struct session *session, int code)
 {
     const struct node_origin_lister *lister = session->lister;
 
-    if (!lister->is_first && !lister->is_open)
+    if ((!lister->is_first && !lister->is_open) || session->selected[0] != '\0')
         return false;
     if (lister->plan.scope[0] != '\0' || lister->keys > 0 || lister->origin.refresh_ms != 0)
         return false;
@@ -133,6 +139,10 @@ static int list_origin(struct session *session)
         return rv;
 
     rv = type->list(session->client, &session->listing);
+    if (rv == NODE_ORIGIN_LISTER_ENOUGH)
+        rv = 0;
+    session->lister->is_public = session->listing.is_public;
+
     if (names_object(session, rv)) {
         s3_error_set(&session->listing.error, S3_E_OTHER,
                      "a volume shows a directory, and not a single object; use the URL of its directory");
@@ -163,6 +173,12 @@ static bool is_wanted(void *context)
 
 static int open_session(struct session *session, struct gossip_origin *origin)
 {
+    /* The rest of the directory may be large, and its keys are not for the volume's readers to count. */
+    if (gossip_origin_name_selected(origin, session->selected))
+        session->listing.scope = session->selected;
+    else
+        session->selected[0] = '\0';
+
     for (char *rest = origin->include, *line; (line = strsep(&rest, "\n")) != NULL;)
         if (line[0] != '\0' && !node_glob_parse_rule(line, &session->rules[session->rules_n++]))
             return REPLICA_E_NOMEM;
@@ -192,6 +208,7 @@ static void *run_lister(void *context)
         .downloader = {.patience_ms = RETRY_MS, .may_wait = is_wanted, .context = &session},
         .listing = {.downloader = &session.downloader,
                     .scope = lister->plan.scope,
+                    .wants_top = lister->wants_top,
                     .add = add_key,
                     .skip = skip_key,
                     .context = &session,

@@ -9,6 +9,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#define NODE_ORIGIN_LISTER_ENOUGH 1
+
 /* Caller-owned, and zeroed at first. Until is_done, the caller reads only the atomic fields. */
 struct node_origin_lister {
     /* The caller sets it for a volume without a listing. That fails with DENIED if no object can be read, and
@@ -16,6 +18,10 @@ struct node_origin_lister {
     bool is_first;
     bool is_open;    /* The caller sets it if the URL was opened. Then `is_object` is determined too. */
     uint64_t medium; /* The caller sets that of the last listing, and gets the new one. */
+    /* The caller may set it to get the keys instead of a plan. It runs on the lister's thread, and ends the
+     * listing with an error, or with NODE_ORIGIN_LISTER_ENOUGH. */
+    int (*take)(struct node_origin_lister *lister, const struct replica_origin_key *key);
+    bool wants_top; /* The caller may set it with `take`; see struct origin_listing. */
 
     _Atomic uint64_t keys;           /* that the origin has sent */
     atomic_bool has_answered;        /* The origin has sent a key or a revision. */
@@ -23,6 +29,7 @@ struct node_origin_lister {
     atomic_bool is_done;
     int code;
     bool is_object;    /* The URL names an object, as `text` says. Without an error, the plan is empty. */
+    bool is_public;    /* The files are known to need no credentials. */
     bool is_unchanged; /* The origin is at the known revision, so the plan is empty. */
     char text[S3_MESSAGE_MAX]; /* the reason for an error, or a line for each of the first skipped keys */
     struct replica_origin_plan plan;

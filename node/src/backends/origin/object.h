@@ -1,5 +1,5 @@
 /* object: finds out whether a URL without keys names a single object. A volume shows a directory, so its
- * creator then turns to the volume of the object's directory. For the lister's thread. */
+ * creator then asks for one that selects the object. For the lister's thread. */
 #ifndef NODE_ORIGIN_OBJECT_H
 #define NODE_ORIGIN_OBJECT_H
 

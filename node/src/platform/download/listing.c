@@ -26,6 +26,7 @@ static void request_page(struct download_listing *listing, const char *prefix, c
     *request = (struct page_request){.s3 = {.operation = S3_LIST,
                                             .bucket = listing->bucket,
                                             .key = prefix,
+                                            .delimiter = listing->is_shallow ? "/" : NULL,
                                             .token = token,
                                             .outlasts_throttling = true,
                                             .done = on_page,
@@ -42,6 +43,7 @@ static void await_page(struct download_listing *listing, struct page_request *re
             s3_client_cancel(&request->s3);
     }
     listing->downloader->awaits_login = false;
+    listing->has_used_credentials |= s3_client_is_signed(&request->s3);
 }
 
 static int visit_object(struct download_listing *listing, const char *prefix, struct s3_entry *entry,
@@ -49,7 +51,7 @@ static int visit_object(struct download_listing *listing, const char *prefix, st
 {
     const size_t n = strlen(entry->key), prefix_n = strlen(prefix);
     const bool is_directory = entry->size == 0 && entry->key[n - 1] == '/';
-    if (entry->is_prefix || strncmp(entry->key, prefix, prefix_n) != 0)
+    if ((entry->is_prefix && !listing->is_shallow) || strncmp(entry->key, prefix, prefix_n) != 0)
         return s3_error_set(&listing->error, S3_E_PROTOCOL,
                             "%s%s/%s: the server's listing has the invalid entry \"%s\"",
                             s3_client_scheme(listing->client), listing->bucket->name, prefix, entry->key);

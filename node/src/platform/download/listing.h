@@ -15,12 +15,13 @@ struct download_listing {
     void *context; /* of `visit` */
     /* Only the names that begin with it are listed. In a repository, it is a directory. NULL: all */
     const char *within;
+    bool is_shallow; /* The Hub or S3 is to leave out what subdirectories contain. */
 
     struct s3_client *client; /* on the downloader's loop */
     struct s3_bucket *bucket;
     void (*skip)(void *context, const char *key); /* Gets each key that has a NUL, percent-encoded. */
+    bool has_used_credentials;                    /* a result */
 
-    bool is_shallow; /* The Hub is to leave out what subdirectories contain. */
     const char *endpoint;
     const struct hub_repo *repo;
     const char *token_source; /* of the downloader's authorization */

@@ -104,6 +104,7 @@ int origin_bucket_list(struct origin_client *client, struct origin_listing *list
     struct visit visit = {.listing = listing};
     struct download_listing pages = {.downloader = listing->downloader,
                                      .context = &visit,
+                                     .is_shallow = listing->wants_top && client->type == &ORIGIN_TYPE_S3,
                                      .client = bucket->client,
                                      .bucket = &bucket->bucket,
                                      .skip = skip_unnamed};
@@ -125,6 +126,8 @@ int origin_bucket_list(struct origin_client *client, struct origin_listing *list
             rv = 0;
     }
 
+    /* A store does not say whether it would have answered a signed request without the signature. */
+    listing->is_public = !pages.has_used_credentials;
     if (pages.error.cause != S3_OK)
         listing->error = pages.error;
     return rv;

@@ -121,6 +121,7 @@ static int list_directory(struct origin_client *base, struct origin_listing *lis
         listing->error = walk.error;
 
     listing->medium = walk.medium;
+    listing->is_public = !client->access.offers_private;
     return rv;
 }
 

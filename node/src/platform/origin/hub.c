@@ -278,8 +278,10 @@ static int pin_repository(struct origin_client *client, struct origin_listing *l
     int rv = begin_visit(&visit, client, listing);
     if (rv == 0)
         rv = download_listing_pin(&visit.pages, visit.hub->revision, &pinned);
-    if (rv == 0)
+    if (rv == 0) {
         strcpy(listing->revision, pinned.commit);
+        listing->is_public = pinned.is_public;
+    }
     return end_visit(&visit, rv);
 }
 
@@ -317,6 +319,7 @@ static int list_bucket(struct origin_client *client, struct origin_listing *list
     const char *slash = directory[0] != '\0' && listing->scope[0] != '\0' ? "/" : "";
     snprintf(prefix, sizeof prefix, "%s%s%s", directory, slash, listing->scope);
 
+    listing->is_public = visit.hub->settings.bearer.size == 0;
     visit.pages.within = prefix;
     return end_visit(&visit, download_listing_hub(&visit.pages, NULL, add_entry));
 }

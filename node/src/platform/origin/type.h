@@ -25,6 +25,7 @@ struct origin_listing {
     /* The keys below this path are wanted, or else the object of that name. Others may be added too. */
     const char *scope;
     bool wants_object; /* The scope is one name, and the keys below it do not matter. */
+    bool wants_top;    /* Only the first component of each key matters, so directories may replace keys. */
     /* A result other than 0 ends the listing, and is returned. These two may run on another thread, but not
      * at the same time as may_wait. */
     int (*add)(void *context, const struct replica_origin_key *key);
@@ -35,6 +36,7 @@ struct origin_listing {
     uint64_t medium; /* as in the volume's last listing (replica/origin.h); `list` may replace it */
 
     char revision[REPLICA_ORIGIN_REVISION_MAX + 1]; /* set by `pin` */
+    bool is_public; /* `pin` or `list` sets it if the files are known to need no credentials. */
     struct s3_error error;
 };
 

@@ -422,6 +422,14 @@ bool s3_client_awaits_login(const struct s3_request *request)
     return request->internal.stage == S3_WAITING;
 }
 
+bool s3_client_is_signed(const struct s3_request *request)
+{
+    const struct s3_internal *internal = &request->internal;
+
+    return !internal->client->settings.is_anonymous && !internal->lacks_credentials &&
+           !internal->omits_signature;
+}
+
 void s3_client_close_request(struct s3_request *request)
 {
     assert(request->internal.stage == S3_IDLE);

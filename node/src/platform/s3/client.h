@@ -178,6 +178,8 @@ void s3_client_submit(struct s3_client *client, struct s3_request *request);
 void s3_client_cancel(struct s3_request *request);
 /* Whether the request is waiting for credentials, and not for the server. */
 bool s3_client_awaits_login(const struct s3_request *request);
+/* Whether a request that is done was last sent with credentials. */
+bool s3_client_is_signed(const struct s3_request *request);
 /* Frees the result of a request that is done. It may then be submitted again. */
 void s3_client_close_request(struct s3_request *request);
 

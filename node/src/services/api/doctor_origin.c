@@ -3,13 +3,17 @@
 #include "backends/bucket/counters.h"
 #include "daemon/shell/node.h"
 #include "gossip/origin.h"
+#include "gossip/origin_name.h"
 #include "gossip/origin_pause.h"
 #include "replica/plural.h"
+#include "services/api/origin_top.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 /* Mounts repeat their reads, so an older failure holds up none of them. */
 #define RECENT_MS 60000
+#define WIDE_MAX  16 /* findings of each severity. The next check names further volumes once these are gone. */
 
 /* A cache is meant to work without credentials. */
 static bool is_relayed(struct api_call *call, const struct gossip_volume *volume)
@@ -72,4 +76,37 @@ void api_doctor_origin_examine(struct api_call *call, const struct gossip_volume
             "wait unless the refusal is final",
             "this node's last request to the origin of volume %s failed: %s", volume->name,
             counters->last_error);
+}
+
+/* When 0.7 read an object, it created the volume of the object's directory. Nothing tells that volume from one
+ * that was mounted, so only a whole bucket is worth a warning. */
+void api_doctor_origin_note_wide(struct api_call *call, struct doctor_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    size_t buckets_n = 0, directories_n = 0;
+    char advice[512];
+
+    for (size_t i = 0; i < gossip_control_volumes(control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(control, i);
+
+        if (volume->deleted || !gossip_origin_name_is_implicit(volume) || volume->origin.is_anonymous ||
+            (volume->features & GOSSIP_ORIGIN_NAME_EXACT) != 0)
+            continue;
+
+        const bool is_bucket = api_origin_top_is_bucket(volume->origin.url);
+        size_t *n = is_bucket ? &buckets_n : &directories_n;
+        if (++*n > WIDE_MAX)
+            continue;
+
+        snprintf(
+            advice, sizeof advice,
+            "run `remora volume delete %s` while nothing mounts it; the next use of a URL then shares only "
+            "what it names",
+            volume->name);
+        doctor_say(
+            report, "origins", is_bucket ? DOCTOR_WARNING : DOCTOR_WELL, advice,
+            "volume %s lets the cluster read all of %s, but an earlier release may have created it for a "
+            "single object or a listing",
+            volume->name, volume->origin.url);
+    }
 }

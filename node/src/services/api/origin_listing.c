@@ -101,6 +101,7 @@ static int build_part(struct api_call *call, struct replica_view *source, struct
         listing->marker.skipped = plan->counts.skipped;
     }
     listing->marker.medium = listing->lister.medium;
+    listing->marker.is_public = listing->lister.is_public;
     strcpy(listing->marker.revision, plan->revision);
     snprintf(listing->tree.message.text, sizeof listing->tree.message.text, "refresh%s%s%s",
              plan->revision[0] != '\0' ? " to " : "", plan->revision, rv == 0 ? "" : " (incomplete)");
@@ -245,7 +246,7 @@ static void list_and_commit(struct api_call *call)
         if (call->code == 0 && !listing->lister.is_unchanged)
             API_AWAIT(call, api_task_call(call, commit_parts));
 
-        /* The client then turns to the volume of the object's directory. */
+        /* The client then asks for a volume with that object alone. */
         if (call->code == 0 && listing->lister.is_object)
             call->code = listing->lister.code = REPLICA_E_NOTDIR;
     }

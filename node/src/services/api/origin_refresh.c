@@ -50,6 +50,7 @@ static void reply_listed(struct api_call *call, struct refreshing *state)
         api_pack_cstr(out, "warning", state->warning);
     if (api_pack_has(out, "revision", result->listing.revision[0] != '\0'))
         api_pack_cstr(out, "revision", result->listing.revision);
+    api_pack_bool(out, "public", result->listing.is_public);
     api_pack_uint(out, "commits", result->commits);
     api_pack_uint(out, "objects", result->counts.objects);
     api_pack_uint(out, "added", result->counts.added);

@@ -135,4 +135,5 @@ void api_origin_trust_diagnose(struct api_call *call, const struct node_roll *ro
         doctor_say(report, "origins", DOCTOR_WELL, "",
                    "all readers of volumes with an origin may supply each other");
     api_doctor_origin_note_relays(call, report);
+    api_doctor_origin_note_wide(call, report);
 }

@@ -3,6 +3,7 @@
 
 #include "gossip/bucket_address.h"
 #include "gossip/idle.h"
+#include "gossip/origin_name.h"
 #include "platform/process/quote.h"
 #include "replica/origin.h"
 #include "replica/origin_shown.h"
@@ -91,8 +92,13 @@ void api_volume_origin_pack(struct api_pack *out, const struct gossip_volume *vo
     if (!api_pack_has(out, "origin", gossip_origin_is(volume)) || volume == NULL)
         return;
     const struct gossip_origin *origin = &volume->origin;
+    char subject[GOSSIP_ORIGIN_SUBJECT_MAX + 1];
+
+    gossip_origin_name_subject(volume, subject);
     api_pack_map(out, "origin");
     api_pack_cstr(out, "url", origin->url);
+    if (api_pack_has(out, "object", strcmp(subject, origin->url) != 0))
+        api_pack_cstr(out, "object", subject);
     api_pack_cstr(out, "endpoint", origin->endpoint);
     api_pack_cstr(out, "profile", origin->profile);
     api_pack_bool(out, "anonymous", origin->is_anonymous);
@@ -125,5 +131,6 @@ void api_volume_origin_pack_listing(struct api_pack *out, const struct replica_v
     api_pack_uint(out, "time_ms", listing.time_ms);
     api_pack_uint(out, "skipped", listing.skipped);
     api_pack_cstr(out, "revision", listing.revision);
+    api_pack_bool(out, "public", listing.is_public);
     api_pack_end(out);
 }

@@ -8,6 +8,8 @@
 #include "platform/process/quote.h"
 #include "services/api/methods.h"
 #include "services/api/origin_idle.h"
+#include "services/api/origin_refresh.h"
+#include "services/api/origin_top.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -24,7 +26,18 @@ struct resolving {
     struct replica_id view;
     bool creates, may_create, needs_volume;
     bool is_optional; /* The caller prefers any existing volume, and no creation, to an error. */
+    bool is_object;   /* A listing has shown the caller that the URL is no directory. */
+    bool wants_top;   /* The caller only lists the URL, and not its subdirectories. */
+    struct api_origin_top top;
 };
+
+static void free_resolving(void *state)
+{
+    struct resolving *resolving = state;
+
+    api_origin_top_close(&resolving->top);
+    free(resolving);
+}
 
 static int read_word(struct api_call *call, const char *key, struct origin_word *ret_word)
 {
@@ -109,6 +122,15 @@ static void prefer_own_vote(struct api_call *call, struct resolving *resolving)
     request->voters_n = 1;
 }
 
+static bool is_implicit(const struct resolving *resolving)
+{
+    struct gossip_volume volume = {.features = GOSSIP_FEATURE_ORIGINS,
+                                   .origin = resolving->request.control.settings.origin};
+
+    snprintf(volume.name, sizeof volume.name, "%.*s", GOSSIP_VOLUME_NAME_MAX, resolving->name);
+    return gossip_origin_name_is_implicit(&volume);
+}
+
 /* Unless it fails the call, it leaves the control log's reply in call->code and call->answer. */
 static void create_volume(struct api_call *call)
 {
@@ -119,6 +141,9 @@ static void create_volume(struct api_call *call)
             api_volume_settings_read_new(call, request) != 0 ||
             read_origin(call, &resolving->word, &request->settings.origin) != 0)
             return;
+        if (resolving->is_object)
+            gossip_origin_name_select(&request->settings.origin);
+
         API_AWAIT(call, api_job(call, locate_origin));
         if (call->code != 0) {
             api_call_fail(call, call->code, "%s", resolving->error.message);
@@ -130,6 +155,8 @@ static void create_volume(struct api_call *call)
         request->name = resolving->name;
         if (resolving->needs_volume)
             request->features |= api_origin_idle_features(&request->settings.origin);
+        if (is_implicit(resolving))
+            request->features |= GOSSIP_ORIGIN_NAME_EXACT;
         API_AWAIT(call, api_request_await(call, &resolving->request));
     }
 }
@@ -179,7 +206,7 @@ static void reply_named(struct api_call *call, const struct resolving *resolving
 
 void api_volume_resolve_create(struct api_call *call)
 {
-    struct resolving *resolving = api_call_state(call, sizeof *resolving, free);
+    struct resolving *resolving = api_call_state(call, sizeof *resolving, free_resolving);
     API_TASK (call) {
         if (read_named(call, resolving) != 0)
             return;
@@ -214,6 +241,10 @@ static bool is_eligible(const void *context, const struct gossip_volume *volume)
     const struct api_call *call = context;
     const struct resolving *resolving = call->state;
     const bool needs_all_files = resolving->may_create && !resolving->is_optional;
+
+    /* Such a volume remains from the time when the object was a directory. */
+    if (resolving->is_object && strcmp(volume->origin.url, resolving->word.url) == 0)
+        return false;
 
     return api_may(call, volume->name, NODE_RIGHT_READ) &&
            !(needs_all_files && volume->origin.include[0] != '\0');
@@ -318,7 +349,12 @@ static void check_shorter_prefix(struct api_call *call)
     const struct gossip_volume *volume = find_volume(call);
     API_TASK (call) {
         resolving->needs_volume = volume == NULL;
-        if (volume == NULL || strlen(volume->origin.url) >= resolving->word.origin_n)
+        if (volume == NULL)
+            return;
+
+        char subject[GOSSIP_ORIGIN_SUBJECT_MAX + 1];
+        gossip_origin_name_subject(volume, subject);
+        if (strlen(subject) >= resolving->word.origin_n)
             return;
         const struct replica_view_options options = {
             .volume = volume->id, .flags = REPLICA_VIEW_READ_ONLY, .is_lazy = true};
@@ -344,14 +380,52 @@ static void update_registry(struct api_call *call)
     }
 }
 
+static void list_top(struct api_call *call)
+{
+    struct resolving *resolving = call->state;
+    struct gossip_origin *origin = &resolving->request.control.settings.origin;
+    API_TASK (call) {
+        if (read_origin(call, &resolving->word, origin) != 0)
+            return;
+        API_AWAIT(call, api_job(call, locate_origin));
+        if (call->code != 0) {
+            api_call_fail(call, call->code, "%s", resolving->error.message);
+            return;
+        }
+
+        api_origin_top_start(&resolving->top, origin);
+        while (!resolving->top.lister.is_done) {
+            api_call_step(call);
+            API_AWAIT(call, api_task_sleep(call, API_ORIGIN_POLL_MS));
+        }
+        api_origin_top_reply(call, &resolving->top, resolving->word.url);
+    }
+}
+
+static int read_resolving(struct api_call *call, struct resolving *resolving)
+{
+    struct origin_word parent;
+
+    if (read_word(call, "url", &resolving->word) != 0 ||
+        API_PARAMS(call, API_BOOL("create", &resolving->creates),
+                   API_BOOL("optional", &resolving->is_optional), API_BOOL("object", &resolving->is_object),
+                   API_BOOL("top", &resolving->wants_top)) != 0)
+        return REPLICA_E_INVALID;
+
+    if (resolving->is_object && (!origin_word_parent(resolving->word.url, &parent) ||
+                                 strlen(resolving->word.url) > GOSSIP_ORIGIN_URL_MAX))
+        return api_call_fail(
+            call, REPLICA_E_INVALID,
+            "the URL of an object lies within a bucket or a repository, and has at most %d bytes",
+            GOSSIP_ORIGIN_URL_MAX);
+    return 0;
+}
+
 void api_volume_resolve(struct api_call *call)
 {
-    struct resolving *resolving = api_call_state(call, sizeof *resolving, free);
+    struct resolving *resolving = api_call_state(call, sizeof *resolving, free_resolving);
     API_TASK (call) {
-        if (read_word(call, "url", &resolving->word) != 0 ||
-            API_PARAMS(call, API_BOOL("create", &resolving->creates),
-                       API_BOOL("optional", &resolving->is_optional)) != 0 ||
-            api_params_await_cluster(call) != 0)
+        if (read_resolving(call, resolving) != 0 || api_params_await_cluster(call) != 0)
             return;
         resolving->may_create = resolving->creates && api_volume_origin_is_operator(call);
         if (resolving->may_create)
@@ -368,6 +442,12 @@ void api_volume_resolve(struct api_call *call)
             return;
         if (resolving->may_create)
             API_AWAIT(call, api_task_call(call, check_shorter_prefix));
+        if (resolving->needs_volume && resolving->wants_top &&
+            api_origin_top_is_bucket(resolving->word.url)) {
+            API_AWAIT(call, api_task_call(call, list_top));
+            return;
+        }
+
         API_AWAIT(call, api_task_call(call, resolving->needs_volume ? create_volume : locate_found));
         if (resolving->needs_volume && call->code != 0 && call->code != REPLICA_E_EXISTS)
             api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);

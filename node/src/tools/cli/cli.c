@@ -231,9 +231,7 @@ static int run(struct cli *cli)
     cli->terminal = isatty(STDOUT_FILENO) == 1;
     cli->errors_on_terminal = isatty(STDERR_FILENO) == 1;
     cli->timeout_ms = (uint32_t)cli_number(cli, "timeout", CLI_TIMEOUT_MS);
-    code = cli->args.has_origins ? cli_resolve_args(cli) : 0;
-    if (code == 0)
-        code = cli->args.verb->run(cli);
+    code = cli->args.has_origins ? cli_resolve_run(cli) : cli->args.verb->run(cli);
     cli_progress_hide(&cli->progress);
     cli_disconnect(cli);
     return code;

@@ -1,4 +1,6 @@
 /* remora ls */
+#include "tools/cli/files/ls.h"
+
 #include "tools/cli/files/show.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/walk.h"
@@ -71,4 +73,26 @@ int cli_verb_ls(struct cli *cli)
     if (code != 0)
         return code;
     return list(&ls, &path);
+}
+
+/* The modes are those that a volume would show. */
+void cli_ls_print_top(struct cli *cli, const struct cli_value *answer)
+{
+    struct ls ls = {.cli = cli, .details = cli_flag(cli, "long")};
+
+    cli_print_list(cli, NULL, "entries");
+    CLI_EACH (item, answer, "entries") {
+        struct remora_entry entry = {.kind = REMORA_FILE,
+                                     .mode = 0644,
+                                     .links = 1,
+                                     .size = cli_value_number(item, "size"),
+                                     .mtime_ns = (int64_t)(cli_value_number(item, "modified_ms") * 1000000)};
+
+        if (cli_value_bool(item, "directory")) {
+            entry.kind = REMORA_DIRECTORY;
+            entry.mode = 0755;
+        }
+        (void)list_entry(&ls, CLI_WALK_ENTRY, cli_value_text(item, "name"), &entry);
+    }
+    cli_print_list_end(NULL);
 }

@@ -20,8 +20,8 @@ void cli_origin_print_mount(const struct cli_value *mount);
 /* resolve.c: URLs */
 /* Waits for the volume's first listing. If the origin cannot be listed, a new volume is deleted again. */
 int cli_resolve_list(struct cli *cli, const char *volume, bool is_new);
-/* Replaces the s3:// and hf:// URLs among the arguments by volumes and paths, and checks the arguments. */
-int cli_resolve_args(struct cli *cli);
+/* Replaces the s3:// and hf:// URLs among the arguments by volumes and paths, and runs the command. */
+int cli_resolve_run(struct cli *cli);
 /* Sets the volume and the subdirectory from words->url, and creates the volume if necessary. */
 int cli_resolve_mount(struct cli *cli, struct mount_words *words);
 

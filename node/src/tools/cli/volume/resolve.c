@@ -4,6 +4,7 @@
 
 #include "gossip/origin_name.h"
 #include "replica/origin_scope.h"
+#include "tools/cli/files/ls.h"
 #include "tools/cli/url.h"
 #include "tools/cli/volume/refresh.h"
 #include "tools/cli/volume/settings.h"
@@ -12,11 +13,35 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The failed volume would block a second attempt with other options. */
-static int delete_if_unlisted(struct cli *cli, const char *volume, bool is_new, int code)
+/* Only the command that has created the volume says this. The listing has shown whether the source is public. */
+static void announce_sharing(struct cli *cli, const char *name)
+{
+    struct cli_value *listing = NULL, *volume = NULL;
+    const struct field named = field_text("name", name);
+
+    if (cli_call_bare(cli->remora, "volume.refresh", FIELDS(named, field_bool("if_missing", true)), -1,
+                      &listing) == 0 &&
+        !cli_value_bool(listing, "public") &&
+        cli_call_bare(cli->remora, "volume.info", FIELDS(named, field_bool("reload", false)), -1, &volume) ==
+            0) {
+        const struct cli_value *origin = cli_value_get(volume, "origin");
+
+        cli_say(cli, "the nodes of this cluster can now read %s; `remora volume delete %s` ends that",
+                cli_value_label(origin, cli_value_has(origin, "object") ? "object" : "url"), name);
+    }
+    cli_value_destroy(&listing);
+    cli_value_destroy(&volume);
+}
+
+/* Follows the first listing, which has ended with `code`. A failed volume is deleted, because it would block a second attempt
+ * with other options. */
+static int settle_volume(struct cli *cli, const char *volume, bool is_new, int code)
 {
     const bool may_continue =
         code == CLI_UNAVAILABLE || code == CLI_INDETERMINATE || code == CLI_BUSY || code == CLI_INTERRUPTED;
+
+    if (code == 0 && is_new)
+        announce_sharing(cli, volume);
     if (code != 0 && is_new &&
         (may_continue ||
          cli_call_bare(cli->remora, "volume.delete", FIELDS(field_text("name", volume)), -1, NULL) != 0))
@@ -28,7 +53,7 @@ static int delete_if_unlisted(struct cli *cli, const char *volume, bool is_new, 
 
 int cli_resolve_list(struct cli *cli, const char *volume, bool is_new)
 {
-    return delete_if_unlisted(cli, volume, is_new, cli_refresh_ensure(cli, volume));
+    return settle_volume(cli, volume, is_new, cli_refresh_ensure(cli, volume));
 }
 
 /* Up to so many URLs are listed one by one, because their common directory may be large. */
@@ -55,7 +80,7 @@ static int finish_opening(struct cli *cli, struct opening *opening)
     }
 
     const int code = cli_refresh_open(cli, opening->volume, opening->scope, opening->is_mount);
-    return delete_if_unlisted(cli, opening->volume, opening->is_new, code);
+    return settle_volume(cli, opening->volume, opening->is_new, code);
 }
 
 static int add_to_opening(struct cli *cli, struct opening *opening, const struct cli_value *volume,
@@ -107,16 +132,28 @@ static enum creation choose_creation(const struct cli_args *args)
     return CREATION_NEVER;
 }
 
-static int resolve_url(struct cli *cli, const char *url, enum creation creation, struct cli_value **answer)
+/* Such a command reads no file below a directory that it is given. */
+static bool stays_at_top(const struct cli *cli)
+{
+    int (*const run)(struct cli *) = cli->args.verb->run;
+
+    return run == cli_verb_cat || run == cli_verb_stat || (run == cli_verb_ls && !cli_flag(cli, "recursive"));
+}
+
+static int resolve_url(struct cli *cli, const char *url, enum creation creation, bool is_object,
+                       struct cli_value **answer)
 {
     const bool creates = creation != CREATION_NEVER && !cli_flag(cli, "local");
 
     int code = cli_call_method(cli, "volume.resolve",
                                FIELDS(field_text("url", url), field_bool("create", creates),
-                                      field_bool("optional", creation == CREATION_OPTIONAL)),
+                                      field_bool("optional", creation == CREATION_OPTIONAL),
+                                      field_bool("object", is_object),
+                                      field_bool("top", creation == CREATION_OPTIONAL && stays_at_top(cli))),
                                answer);
     const char *volume = cli_value_text(*answer, "name");
-    if (code == 0 && cli_value_count(cli_value_get(*answer, "origin"), "include") > 0)
+    const struct cli_value *origin = cli_value_get(*answer, "origin");
+    if (code == 0 && cli_value_count(origin, "include") > 0 && !cli_value_has(origin, "object"))
         cli_say(cli, "volume %s has only the files that match its --include patterns", volume);
     return code;
 }
@@ -128,9 +165,15 @@ struct place {
     bool is_open; /* The path is up to date. */
 };
 
+/* Whether the node has listed the top level of a bucket, for which it creates no volume. */
+static bool is_top(const struct place *place)
+{
+    return cli_value_has(place->volume, "entries");
+}
+
 static int find_place(struct cli *cli, const char *url, enum creation creation, struct place *place)
 {
-    const int code = resolve_url(cli, url, creation, &place->volume);
+    const int code = resolve_url(cli, url, creation, false, &place->volume);
 
     snprintf(place->path, sizeof place->path, "%s", cli_value_text(place->volume, "path"));
     place->is_open = false;
@@ -140,7 +183,7 @@ static int find_place(struct cli *cli, const char *url, enum creation creation, 
 /* Single objects
  *
  * Nothing in a URL tells an object from a directory. A listing of its volume does, and the object is then
- * read through the volume of its directory. */
+ * read through a volume that has nothing else. */
 
 #define ROOT_ATTEMPTS 3 /* Another command may delete the volume at the same time. */
 
@@ -167,29 +210,19 @@ static int delete_if_never_listed(struct cli *cli, const char *volume, bool is_n
 }
 
 /* The place is the root of a volume whose URL names an object. */
-static int move_to_directory(struct cli *cli, struct place *place)
+static int move_to_object(struct cli *cli, const char *url, struct place *place)
 {
-    const char *url = cli_value_text(cli_value_get(place->volume, "origin"), "url");
-    char object[ORIGIN_WORD_MAX + 1];
-    struct origin_word parent;
-
     assert(place->path[0] == '\0');
-
-    if (!origin_word_parent(url, &parent))
-        return cli_call_fail(cli, REPLICA_E_NOTDIR, NULL);
-    snprintf(object, sizeof object, "%s", cli_path_last(url));
 
     int code = delete_if_never_listed(cli, cli_value_text(place->volume, "name"),
                                       cli_value_bool(place->volume, "created"));
     if (code == 0)
-        code = resolve_url(cli, parent.url, CREATION_OPTIONAL, &place->volume);
+        code = resolve_url(cli, url, CREATION_OPTIONAL, true, &place->volume);
     if (code != 0)
         return code;
 
-    if (cli_path_join(cli_value_text(place->volume, "path"), object, place->path, sizeof place->path) != 0)
-        return cli_call_fail(cli, REPLICA_E_TOOBIG, NULL);
-    return cli_resolve_list(cli, cli_value_text(place->volume, "name"),
-                            cli_value_bool(place->volume, "created"));
+    snprintf(place->path, sizeof place->path, "%s", cli_value_text(place->volume, "path"));
+    return 0;
 }
 
 /* Resolves a URL that may name an object. One that is the root of its volume is also opened. */
@@ -199,7 +232,7 @@ static int resolve_readable(struct cli *cli, const char *url, struct place *plac
         int error = 0;
 
         int code = find_place(cli, url, CREATION_OPTIONAL, place);
-        if (code != 0 || place->path[0] != '\0' || cli_flag(cli, "local"))
+        if (code != 0 || place->path[0] != '\0' || cli_flag(cli, "local") || is_top(place))
             return code;
 
         const char *name = cli_value_text(place->volume, "name");
@@ -207,14 +240,14 @@ static int resolve_readable(struct cli *cli, const char *url, struct place *plac
         code = cli_refresh_try_root(cli, name, is_generated(place->volume), &error);
         if (code != 0 || error == 0) {
             place->is_open = true;
-            return code;
+            return code != 0 ? code : settle_volume(cli, name, is_new, 0);
         }
         if (error == REPLICA_E_NOTDIR && is_generated(place->volume))
-            return move_to_directory(cli, place);
+            return move_to_object(cli, url, place);
 
         const bool may_be_gone = error == REPLICA_E_DELETED || (error == REPLICA_E_NOTFOUND && !is_new);
         if (attempt == ROOT_ATTEMPTS || !may_be_gone)
-            return delete_if_unlisted(cli, name, is_new, cli_call_fail(cli, error, NULL));
+            return settle_volume(cli, name, is_new, cli_call_fail(cli, error, NULL));
     }
 }
 
@@ -240,29 +273,13 @@ static int replace_word(struct cli *cli, size_t at, const struct place *place)
     return 0;
 }
 
-/* The words of `cat` share one volume. A later check would refuse them by the volumes' generated names. */
-static int require_first_volume(const struct cli *cli, size_t at, const struct place *place)
-{
-    const struct cli_args *args = &cli->args;
-    const char *name = cli_value_text(place->volume, "name");
-
-    if (args->verb->run != cli_verb_cat || args->origin == NULL)
-        return 0;
-
-    const char *first = args->words[0] + strlen(MOUNT_WORDS_SCHEME);
-    if (strcspn(first, "/") == strlen(name) && strncmp(first, name, strlen(name)) == 0)
-        return 0;
-    return cli_fail(CLI_REFUSED, "%s and %s are in different volumes; run `remora cat` once for each URL",
-                    args->origin, args->words[at]);
-}
-
-int cli_resolve_args(struct cli *cli)
+/* Leaves the last URL's answer in *place, and stops at the top level of a bucket. */
+static int resolve_words(struct cli *cli, struct place *place)
 {
     struct cli_args *args = &cli->args;
     const enum creation creation = choose_creation(args);
-    struct place place = {0};
     struct opening opening = {.is_mount = creation == CREATION_REQUIRED};
-    char message[CLI_MESSAGE_MAX];
+
     args->resolved = calloc(args->words_n, sizeof *args->resolved);
     int code = args->resolved == NULL ? cli_no_memory() : 0;
 
@@ -271,21 +288,96 @@ int cli_resolve_args(struct cli *cli)
             continue;
 
         if (creation == CREATION_OPTIONAL)
-            code = resolve_readable(cli, args->words[i], &place);
+            code = resolve_readable(cli, args->words[i], place);
         else
-            code = find_place(cli, args->words[i], creation, &place);
-        if (code == 0)
-            code = require_first_volume(cli, i, &place);
-        if (code == 0)
-            code = replace_word(cli, i, &place);
-        if (code == 0 && !place.is_open && reads_origin(args->verb))
-            code = add_to_opening(cli, &opening, place.volume, place.path);
-    }
-    cli_value_destroy(&place.volume);
+            code = find_place(cli, args->words[i], creation, place);
 
-    if (code == 0)
-        code = finish_opening(cli, &opening);
-    return code != 0 || cli_args_check(args, message) == 0 ? code : cli_fail(CLI_REFUSED, "%s", message);
+        if (code == 0 && is_top(place) && args->verb->run == cli_verb_ls && args->words_n == 1)
+            return 0;
+        if (code == 0 && is_top(place))
+            return cli_fail(CLI_REFUSED,
+                            "%s is a directory; `remora ls` shows its files, and each has a URL of its own",
+                            args->words[i]);
+
+        if (code == 0)
+            code = replace_word(cli, i, place);
+        if (code == 0 && !place->is_open && reads_origin(args->verb))
+            code = add_to_opening(cli, &opening, place->volume, place->path);
+    }
+    return code != 0 ? code : finish_opening(cli, &opening);
+}
+
+/* Running the command */
+
+static int check_and_run(struct cli *cli)
+{
+    char message[CLI_MESSAGE_MAX];
+
+    if (cli_args_check(&cli->args, message) != 0)
+        return cli_fail(CLI_REFUSED, "%s", message);
+    return cli->args.verb->run(cli);
+}
+
+/* How many words belong to the volume of the first one, which is a resolved URL. */
+static size_t count_same_volume(const char *const *words, size_t n)
+{
+    const size_t scheme_n = strlen(MOUNT_WORDS_SCHEME);
+    const size_t volume_n = scheme_n + strcspn(words[0] + scheme_n, "/");
+
+    for (size_t i = 1; i < n; i++) {
+        if (strncmp(words[i], MOUNT_WORDS_SCHEME, scheme_n) != 0)
+            continue;
+        if (strncmp(words[i], words[0], volume_n) != 0 || strcspn(words[i] + volume_n, "/") != 0)
+            return i;
+    }
+    return n;
+}
+
+/* A command works on one volume, but each object may have its own. */
+static int run_for_each_volume(struct cli *cli)
+{
+    struct cli_args *args = &cli->args;
+    const size_t n = args->words_n;
+    const char **words = calloc(n, sizeof *words);
+    int code = 0;
+
+    if (words == NULL)
+        return cli_no_memory();
+    memcpy(words, args->words, n * sizeof *words);
+
+    for (size_t done = 0, part_n; done < n && code == 0; done += part_n) {
+        /* The check of the previous part has allocated these. */
+        free(args->urls);
+        free(args->volume);
+        args->urls = args->volume = NULL;
+        if (cli->view_open)
+            (void)remora_view_close(cli->remora, &cli->view);
+        cli->view_open = false;
+
+        args->words_n = part_n = count_same_volume(words + done, n - done);
+        memcpy(args->words, words + done, part_n * sizeof *words);
+        code = check_and_run(cli);
+    }
+    free(words);
+    return code;
+}
+
+int cli_resolve_run(struct cli *cli)
+{
+    const struct cli_args *args = &cli->args;
+    struct place place = {0};
+
+    int code = resolve_words(cli, &place);
+    if (code == 0 && is_top(&place))
+        cli_ls_print_top(cli, place.volume);
+    else if (code == 0 && choose_creation(args) == CREATION_OPTIONAL && args->verb->words_max == -1 &&
+             args->origin != NULL)
+        code = run_for_each_volume(cli);
+    else if (code == 0)
+        code = check_and_run(cli);
+
+    cli_value_destroy(&place.volume);
+    return code;
 }
 
 int cli_resolve_mount(struct cli *cli, struct mount_words *words)
@@ -293,7 +385,7 @@ int cli_resolve_mount(struct cli *cli, struct mount_words *words)
     struct cli_value *volume = NULL;
     struct opening opening = {.is_mount = true};
     char sub[sizeof words->sub];
-    int code = resolve_url(cli, words->url, CREATION_REQUIRED, &volume);
+    int code = resolve_url(cli, words->url, CREATION_REQUIRED, false, &volume);
     strcpy(sub, words->sub);
     if (code == 0 && cli_path_join(cli_value_text(volume, "path"), sub, words->sub, sizeof words->sub) != 0)
         code = cli_fail(CLI_REFUSED, "%s: the path in sub= is too long", words->url);

@@ -95,6 +95,7 @@ void node_config_close(struct node_config *config)
     free(config->cache_group);
     free(config->name);
     free(config->allow);
+    free(config->origin_prefixes);
     free(config->metrics);
     free(config->http);
     free(config->http_url);

@@ -59,6 +59,7 @@ struct node_config {
     struct node_hub_config hub;
     struct node_s3_config s3;
     struct directory_access directories; /* as given; see node_config_directories */
+    char *origin_prefixes;               /* origin_prefixes.h; NULL: none */
     char *join[GOSSIP_JOIN_MAX];
     size_t join_n;
     char *mounts[NODE_CONFIG_MOUNTS_MAX]; /* words of mount_words.h, with absolute directories */

@@ -53,6 +53,7 @@ static struct node_harmless_setting read_setting(const struct node_config *confi
     case VOLUME:
     case BUCKET:
     case ALLOW:
+    case PREFIXES:
     case FILE_PATH:
     case SOCKET:
     case LISTEN:

@@ -23,6 +23,7 @@ enum setting_type {
     MOUNT,
     S3_SOURCE,
     ROOTS,
+    PREFIXES,
     BYTES,
     FREE_SPACE, /* bytes, or a percentage of the disk */
     NUMBER,

@@ -4,6 +4,7 @@
 #include "gossip/endpoint.h"
 #include "platform/config/config_internal.h"
 #include "platform/config/mount_words.h"
+#include "platform/config/origin_prefixes.h"
 #include "platform/config/policy.h"
 #include "platform/config/public_url.h"
 #include "platform/config/token_word.h"
@@ -386,6 +387,30 @@ static int set_level(int *field, const char *name, const char *value, char **ret
                          "%s: \"%s\" is not one of debug, info, warning, error", name, value);
 }
 
+/* The stored list has no spaces or quotes around its items. */
+static int set_prefixes(char **field, const char *name, const char *value, char **ret_message)
+{
+    char *list = strdup(value), *rest = list, *one;
+    char *stored = calloc(1, strlen(value) + 1);
+    size_t n = 0;
+    int code = list == NULL || stored == NULL ? REPLICA_E_NOMEM : 0;
+
+    while (code == 0 && (one = next_item(&rest, ",")) != NULL) {
+        if (origin_prefixes_is_valid(one))
+            n += (size_t)sprintf(stored + n, "%s%s", n > 0 ? "," : "", one);
+        else
+            code =
+                node_complain(REPLICA_E_INVALID, ret_message,
+                              "%s: each prefix must begin with s3://, gs://, az://, hf:// or file:///", name);
+    }
+    if (code == 0)
+        code = node_config_value_replace(field, stored);
+
+    free(list);
+    free(stored);
+    return code;
+}
+
 static int set_allow(struct node_config *config, const char *name, const char *value, char **ret_message)
 {
     struct node_policy *policy;
@@ -551,6 +576,8 @@ static int set_value(struct node_config *config, const struct setting *setting, 
         return add_s3_sources(&config->s3, setting->name, value, ret_message);
     case ROOTS:
         return set_roots(field, setting->name, value, ret_message);
+    case PREFIXES:
+        return set_prefixes(field, setting->name, value, ret_message);
     case BYTES:
         return set_bytes(field, setting, value, ret_message);
     case FREE_SPACE:
@@ -578,7 +605,7 @@ int node_config_value_apply(struct node_config *config, const struct setting *se
     /* Earlier versions took quotes as part of the path. A store that they created there must not be abandoned. */
     const bool is_literal = strcmp(setting->name, "data") == 0 && access(value, F_OK) == 0;
     const bool has_path = setting->type == FILE_PATH || setting->type == SOCKET || setting->type == MOUNT ||
-                          setting->type == ROOTS;
+                          setting->type == ROOTS || setting->type == PREFIXES;
     char *copy = strdup(value);
     int code;
     if (copy == NULL)

@@ -126,6 +126,9 @@ static const struct setting SETTINGS[] = {
      "node's user, root and the service's group)"},
     {"origin-roots", ROOTS, AT(directories), 0, 0, "DIR[,...]",
      "the directories beneath which this node may read file:// URLs (default: none)"},
+    {"origin-prefixes", PREFIXES, AT(origin_prefixes), 0, 0, "URL[,...]",
+     "the URLs beneath which caches may open private sources with this storage node's credentials (default: "
+     "none)"},
     {"origin-private", BOOL, AT(directories.offers_private), 0, 0, NULL,
      "in file:// volumes, also offer the files that not all users may read"},
     {"encrypt-key", FILE_PATH, AT(encrypt_key), 0, 0, "FILE",

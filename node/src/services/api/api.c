@@ -14,6 +14,7 @@
 #include "platform/process/unmapped.h"
 #include "services/api/job.h"
 #include "services/api/origin_idle.h"
+#include "services/api/origin_petition.h"
 #include "services/api/origin_refresh.h"
 #include "services/api/pin_keeper.h"
 #include "services/api/program.h"
@@ -356,6 +357,7 @@ int node_api_new(struct node *node, const char *socket_path, struct node_api **r
         .peer = node_get_peer(node), .begin = api_origin_listing_begin, .context = api};
     randombytes_buf(&api->refresh.seed, sizeof api->refresh.seed);
     gossip_refresh_serve(&api->refresh);
+    api_origin_petition_serve(api);
     api->committed_ms = node_now_ms();
     node_loop_timer_set(api->tick, node_now_ms() + TICK_MS);
     *ret_api = api;

@@ -75,6 +75,7 @@ struct node_api {
     struct replica_list keepers; /* pin_keeper.c */
     struct gossip_refresh refresh;
     struct gossip_idle idle;
+    struct replica_list petitions; /* origin_petition_voter.c */
     size_t warm_contents; /* that the warms of strangers have listed as missing; volume_warm.c limits them */
     size_t op_list_bytes; /* that calls have built and still hold; tree.c limits them */
 };

@@ -134,10 +134,13 @@ void api_origin_idle_note_url(const struct api_call *call, const struct gossip_v
         (void)REPLICA_SET_ADD(&session->urls, struct replica_id, &volume->id);
 }
 
-/* The next user of the URL would not give the new volume these options. */
-uint32_t api_origin_idle_features(const struct gossip_origin *origin)
+/* The next user of the URL would not give the new volume these options. The node itself asks for an anonymous volume only on
+ * behalf of a cache, and would do so again. */
+uint32_t api_origin_idle_features(const struct api_call *call, const struct gossip_origin *origin)
 {
-    if (origin->profile[0] != '\0' || origin->is_anonymous || origin->refresh_ms != 0)
+    const bool has_chosen_anonymous = origin->is_anonymous && call->session != NULL;
+
+    if (origin->profile[0] != '\0' || has_chosen_anonymous || origin->refresh_ms != 0)
         return 0;
     return GOSSIP_IDLE_DISPOSABLE;
 }

@@ -22,6 +22,6 @@ bool api_origin_idle_admit_url(const struct api_call *call, const struct gossip_
 void api_origin_idle_note_url(const struct api_call *call, const struct gossip_volume *volume);
 
 /* The features that let a new implicit volume with this origin expire, or 0. */
-uint32_t api_origin_idle_features(const struct gossip_origin *origin);
+uint32_t api_origin_idle_features(const struct api_call *call, const struct gossip_origin *origin);
 
 #endif

@@ -8,6 +8,7 @@
 #include "platform/process/quote.h"
 #include "services/api/methods.h"
 #include "services/api/origin_idle.h"
+#include "services/api/origin_petition.h"
 #include "services/api/origin_refresh.h"
 #include "services/api/origin_top.h"
 
@@ -17,6 +18,7 @@
 #include <string.h>
 
 #define REGISTRY_COPY_MS 2000 /* twice the interval at which a node copies the registry */
+#define PETITIONS_MAX    3    /* Another cache may delete a new volume whose URL has turned out to be an object. */
 
 struct resolving {
     struct origin_word word;
@@ -29,6 +31,9 @@ struct resolving {
     bool is_object;   /* A listing has shown the caller that the URL is no directory. */
     bool wants_top;   /* The caller only lists the URL, and not its subdirectories. */
     struct api_origin_top top;
+    bool may_ask; /* The node is a cache, for which a storage node may create the volume. */
+    struct api_origin_petition asking;
+    unsigned petitions_n;
 };
 
 static void free_resolving(void *state)
@@ -36,6 +41,7 @@ static void free_resolving(void *state)
     struct resolving *resolving = state;
 
     api_origin_top_close(&resolving->top);
+    gossip_rpc_close(&resolving->asking.rpc);
     free(resolving);
 }
 
@@ -154,7 +160,7 @@ static void create_volume(struct api_call *call)
         request->kind = GOSSIP_CONTROL_CREATE;
         request->name = resolving->name;
         if (resolving->needs_volume)
-            request->features |= api_origin_idle_features(&request->settings.origin);
+            request->features |= api_origin_idle_features(call, &request->settings.origin);
         if (is_implicit(resolving))
             request->features |= GOSSIP_ORIGIN_NAME_EXACT;
         API_AWAIT(call, api_request_await(call, &resolving->request));
@@ -286,16 +292,6 @@ static int refuse_version(struct api_call *call, int code, struct origin_word wo
                          word.type->prefix, volume->name, (int)strcspn(version, "/"), version);
 }
 
-/* Such a caller needs no volume with a name that could be granted, and is better served by an implicit one,
- * which lists its origin for each new mount. */
-static bool sees_all_volumes(const struct api_call *call)
-{
-    struct gossip_principal own;
-
-    node_keyring_principal(node_get_keyring(api_node(call->api)), &own);
-    return api_is_own(call) && own.every_volume;
-}
-
 /* If the key looks like a file, the advice names its directory. */
 static void fail_unresolved(struct api_call *call, int code, const struct origin_word *word)
 {
@@ -309,14 +305,6 @@ static void fail_unresolved(struct api_call *call, int code, const struct origin
     snprintf(origin, sizeof origin, "%.*s", is_file ? (int)(slash - word->url) : (int)word->origin_n,
              word->url);
 
-    const struct resolving *resolving = call->state;
-    if (resolving->creates && !resolving->may_create && sees_all_volumes(call)) {
-        api_call_fail(call, code,
-                      "a cache may not add an origin to the cluster; run `remora ls %s` once on a storage "
-                      "node, and then try again here",
-                      node_quote_path(origin).text);
-        return;
-    }
     api_call_fail(call, code,
                   "no volume that you may read contains %.300s; an administrator creates one with `remora "
                   "volume create NAME --origin %s`",
@@ -334,7 +322,9 @@ static void reply_resolved(struct api_call *call, const struct resolving *resolv
     }
     if (check_endpoint(call, volume) != 0)
         return;
-    if (resolving->may_create)
+
+    /* A cache cannot know whether it would be allowed a private source again. */
+    if (resolving->may_create || (resolving->may_ask && volume->origin.is_anonymous))
         api_origin_idle_note_url(call, volume);
     const char *path = resolving->word.url + strlen(volume->origin.url);
     api_pack_cstr(&call->result, "path", path + (path[0] == '/'));
@@ -377,6 +367,42 @@ static void update_registry(struct api_call *call)
         else if (call->code != 0 && call->code != REPLICA_E_NOTFOUND)
             api_call_fail(call, REPLICA_E_UNAVAILABLE,
                           "the URL could not be looked up, because the control log did not answer in time");
+    }
+}
+
+/* Answers the call unless the volume then exists. */
+static void ask_storage_node(struct api_call *call)
+{
+    struct resolving *resolving = call->state;
+    struct gossip_origin *own = &resolving->request.control.settings.origin;
+    struct api_origin_petition *asking = &resolving->asking;
+    const int denied = resolving->is_optional ? REPLICA_E_NOTFOUND : REPLICA_E_DENIED;
+    API_TASK (call) {
+        narrow_origin(&resolving->word);
+        if (refuse_version(call, denied, resolving->word) != 0 || api_volume_origin_need_channel(call) != 0 ||
+            read_origin(call, &resolving->word, own) != 0)
+            return;
+
+        /* A cache needs no settings of its own, so a failure leaves the endpoint empty. */
+        API_AWAIT(call, api_job(call, locate_origin));
+        strcpy(asking->petition.url, own->url);
+        strcpy(asking->petition.endpoint, own->endpoint);
+        asking->petition.is_object = resolving->is_object;
+
+        api_origin_petition_ask(call, asking);
+        while (gossip_rpc_is_running(&asking->rpc)) {
+            api_call_step(call);
+            API_AWAIT(call, api_task_sleep(call, API_ORIGIN_POLL_MS));
+        }
+        if (asking->ruling.code != 0) {
+            api_call_fail(call, asking->ruling.code == REPLICA_E_DENIED ? denied : asking->ruling.code, "%s",
+                          asking->ruling.text);
+            return;
+        }
+
+        if (gossip_volume_name_valid(asking->ruling.name, strlen(asking->ruling.name)))
+            strcpy(resolving->name, asking->ruling.name);
+        API_AWAIT(call, api_task_call(call, update_registry));
     }
 }
 
@@ -428,6 +454,7 @@ void api_volume_resolve(struct api_call *call)
         if (read_resolving(call, resolving) != 0 || api_params_await_cluster(call) != 0)
             return;
         resolving->may_create = resolving->creates && api_volume_origin_is_operator(call);
+        resolving->may_ask = resolving->creates && api_origin_petition_may_ask(call);
         if (resolving->may_create)
             narrow_origin(&resolving->word);
         generate_name(resolving);
@@ -440,6 +467,8 @@ void api_volume_resolve(struct api_call *call)
         if (resolving->is_optional && find_volume(call) == NULL &&
             refuse_version(call, REPLICA_E_NOTFOUND, resolving->word) != 0)
             return;
+        while (resolving->may_ask && find_volume(call) == NULL && resolving->petitions_n++ < PETITIONS_MAX)
+            API_AWAIT(call, api_task_call(call, ask_storage_node));
         if (resolving->may_create)
             API_AWAIT(call, api_task_call(call, check_shorter_prefix));
         if (resolving->needs_volume && resolving->wants_top &&

@@ -173,6 +173,7 @@ static void drop_origin_options(struct takeover *takeover)
         cli_warn("the service does not take over --origin-roots %s", roots);
     background_options_unset(&takeover->options, "origin-roots");
     background_options_unset(&takeover->options, "origin-private");
+    background_options_unset(&takeover->options, "origin-prefixes");
 }
 
 static int admit_user(struct takeover *takeover)

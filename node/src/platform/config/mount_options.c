@@ -156,6 +156,12 @@ const struct mount_option MOUNT_OPTIONS[] = {
         .ability = "can_serve_all",
     },
     {
+        .key = "private",
+        .kind = MOUNT_OPTION_SWITCH,
+        FIELD(is_private),
+        .max = 1,
+    },
+    {
         .key = "supervised",
         .kind = MOUNT_OPTION_SWITCH,
         FIELD(supervised),

@@ -31,6 +31,7 @@ struct node_mount_options {
     bool group_writes; /* The group has the permissions of the owner (calls/attributes.c). */
     bool temporary;    /* It ends with the last program that uses it (life/temporary.h). */
     bool all_users;    /* All users may enter it, and files keep their owners even if the node is not root. */
+    bool is_private;   /* Only the user who has asked for it may enter it (calls/attributes.c). */
     bool supervised;   /* Its maker mounts it again after a stop, so no node does (cli/fstab/supervisor.h). */
     enum node_mount_follow follow;
     uint32_t cache_time_ms;   /* how long a shared mount may show outdated names and attributes */

@@ -9,6 +9,7 @@
 #include "fs/mount/mount.h"
 #include "fs/mountd/client.h"
 #include "gossip/partial.h"
+#include "replica/origin.h"
 #include "replica/tag.h"
 #include "replica/view_sub.h"
 #include "replica/view_unfinished.h"
@@ -27,6 +28,7 @@ struct mounting {
     struct api_call *call; /* NULL: gone */
     bool is_done;
     bool is_temporary;
+    bool is_private;
     char path[NODE_MOUNT_PATH_MAX + 1];
     struct replica_id view; /* that is shown there */
     struct api_path sub;
@@ -155,6 +157,7 @@ static void reply_mounted(void *context, int code, const char *message)
     api_pack_id(&call->result, "view", &mounting->view);
     api_pack_cstr(&call->result, "path", mounting->path);
     api_pack_cstr(&call->result, "warning", message);
+    api_pack_bool(&call->result, "private", mounting->is_private);
     if (mounting->is_temporary)
         reply_with_reference(call, mounting);
     else
@@ -278,6 +281,7 @@ static void create(struct api_call *call, struct mounting *mounting, struct node
     request->timeout_ms = call->timeout_ms;
     request->progress = on_mount_progress;
     mounting->is_temporary = request->options.temporary;
+    mounting->is_private = request->options.is_private;
     mounting->is_done = false;
     node_mounts_add(node_get_mounts(api_node(call->api)), request, &mounting->view, reply_mounted, mounting);
 }
@@ -321,6 +325,32 @@ static void create_for_view(struct api_call *call, struct mounting *mounting)
     create(call, mounting, &request);
 }
 
+/* Before its first listing is here, nothing shows that a source is public. */
+static struct replica_origin_listing read_listing(const struct api_call *call,
+                                                  const struct gossip_volume *volume)
+{
+    const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &volume->id);
+    struct replica_origin_listing listing = {.is_public = false};
+
+    if (replica != NULL)
+        (void)replica_origin_listing(replica_volume_map(replica), replica_volume_state(replica)->applied_seq,
+                                     &listing);
+    return listing;
+}
+
+/* The modes of an origin's files say nothing about who may read them, so the mount of a private source is its creator's. */
+static void choose_privacy(struct api_call *call, const struct gossip_volume *volume,
+                           struct node_mount_options *options)
+{
+    if (!api_params_has(call, "private"))
+        options->is_private =
+            gossip_origin_is(volume) && !options->all_users && !read_listing(call, volume).is_public;
+
+    /* The files would otherwise be root's, or those of the node's user. */
+    if (options->is_private && options->uid == NODE_MOUNT_OWNER_ANY && call->uid != 0)
+        options->uid = call->uid;
+}
+
 static void create_for_volume(struct api_call *call, struct mounting *mounting,
                               const struct gossip_volume *volume, const struct replica_view_version *version)
 {
@@ -334,6 +364,7 @@ static void create_for_volume(struct api_call *call, struct mounting *mounting,
     options->version = *version;
     options->sub = mounting->sub.path;
     options->no_links = volume->version == 1;
+    choose_privacy(call, volume, options);
     if (check_options(call, volume, options) != 0)
         return;
 
@@ -356,13 +387,26 @@ void api_mount_create(struct api_call *call)
     bool has_view = api_params_has(call, "view");
     if (!has_view && api_params_get_version(call, "volume", &volume, &version) != 0)
         return;
-    mounting = new_mounting(call);
-    if (mounting == NULL)
-        return;
-    if (has_view)
-        create_for_view(call, mounting);
-    else
-        create_for_volume(call, mounting, volume, &version);
+
+    API_TASK (call) {
+        /* A view fetches the listing for choose_privacy. The mount reports the same errors, in its own words. */
+        if (!has_view && gossip_origin_is(volume) && read_listing(call, volume).stamp.hlc == 0) {
+            const struct replica_view_options options = {
+                .volume = volume->id, .flags = REPLICA_VIEW_READ_ONLY, .is_lazy = true};
+
+            API_AWAIT(call, api_view_owner_open(call, options, GOSSIP_RELOAD_QUORUM, &call->view_id));
+            api_view_owner_drop(call, &call->view_id);
+            call->view_id = (struct replica_id){{0}};
+        }
+
+        mounting = new_mounting(call);
+        if (mounting == NULL)
+            return;
+        if (has_view)
+            create_for_view(call, mounting);
+        else
+            create_for_volume(call, mounting, volume, &version);
+    }
 }
 
 static void reply_unmounted(void *context, int code, const char *message)

@@ -20,12 +20,12 @@ static enum csi_status serve_descriptor(struct csi_call *call, const char *path,
     char word[VERSION_WORD_MAX + 1];
     struct cli_options_fields options;
     version_word_format(attributes->volume, &attributes->options.version, word);
-    return csi_call_node_with(call, "mount.create",
-                              FIELDS(field_text("volume", word), field_text("path", path),
-                                     field_uint("fd", 0), field_uint("device", device),
-                                     field_text("sub", attributes->sub), field_bool("idmap", true),
-                                     cli_options_field(&attributes->options, &options)),
-                              fuse);
+    return csi_call_node_with(
+        call, "mount.create",
+        FIELDS(field_text("volume", word), field_text("path", path), field_uint("fd", 0),
+               field_uint("device", device), field_text("sub", attributes->sub), field_bool("idmap", true),
+               field_bool("private", false), cli_options_field(&attributes->options, &options)),
+        fuse);
 }
 
 static enum csi_status mount_and_serve(struct csi_call *call, const struct csi_target *target,

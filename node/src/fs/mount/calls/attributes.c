@@ -274,6 +274,10 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
         .st_atim = replica_timespec_from_ns(atime_ns != 0 ? atime_ns : found.mtime_ns),
         .st_ctim = replica_timespec_from_ns(ctime_ns),
     };
+
+    /* Every mount has default_permissions, so the kernel then lets nobody but the owner and root past the mount point. */
+    if (options->is_private && inode == &mount->inodes.root)
+        ret_status->st_mode &= ~(mode_t)(S_IRWXG | S_IRWXO);
     mount_direct_guard_size(mount, inode, ret_status);
     mount_size_guard_reply(mount, inode);
 }

@@ -255,6 +255,11 @@ static int create(struct cli *cli, const struct target *target, int fd)
     cli_patience_begin(cli);
     error = cli_call_bare(cli->remora, "mount.create", params, fd, &result);
     cli_patience_end(cli);
+
+    /* Other users would get only "Permission denied". Without root, a mount has rarely been open to them. */
+    if (error == 0 && cli_value_bool(result, "private") && geteuid() == 0)
+        cli_say(cli, "the source is private, so other users cannot enter %s; --all-users admits them",
+                target->path);
     if (error == 0 && cli_mount_warn(result) && strcmp(target->sub, "ro") == 0 && !target->options.read_only)
         cli_warn("this mount is writable, and \"ro\" is a directory in the volume; for a read-only mount: "
                  "remora mount --read-only %s %s",

@@ -62,7 +62,7 @@ class Growth(Fleet):
         second.wait_for(f"{revoke} --from saved.key")
         remora.wait_for("the exclusion", lambda: "revoked" in cache.sh("remora status", check=1))
 
-    def test_caches_share_a_model_that_a_storage_node_has_added(self):
+    def test_caches_share_a_public_model_without_a_command_on_the_storage_node(self):
         host = self.network.host("hub")
         with host.inside():
             hub = self.enterContext(hub_server.Hub(address=host.address, cdn_address=host.address))
@@ -76,8 +76,6 @@ class Growth(Fleet):
         for cache in one, other:
             cache.sh(f"{environment}; {line}")
 
-        advice = one.sh("remora cat hf://lab/model/weights", check=1)
-        self.first.sh(re.search("run `(.*)` once on a storage node", advice)[1])
         one.sh("remora warm hf://lab/model --wait")
 
         hub.down = True

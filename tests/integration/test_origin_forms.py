@@ -21,27 +21,27 @@ class Case(unittest.TestCase):
 
     def origins(self, part: str) -> list[str]:
         volumes = json.loads(self.node.cli("volume", "list", "--json").stdout)["volumes"]
-        return sorted(volume["origin"]["url"] for volume in volumes if part in (volume.get("origin") or {}).get("url", ""))
+        return sorted(url for volume in volumes if part in (url := volume["origin"].get("object") or volume["origin"]["url"]))
 
 
 class Forms(Case):
-    def test_single_objects_are_read_through_the_volume_of_their_directory(self) -> None:
+    def test_single_objects_get_volumes_of_their_own(self) -> None:
         self.bucket.objects.update({"single/d/x": b"1", "single/d/y": b"2", "single/other": b"3"})
         self.hub.publish("o/single", {"config.json": b"{}", "d/x": b"1"})
         self.assertEqual(self.node.cli("cat", "s3://bucket/single/d/x", "s3://bucket/single/d/y").stdout, b"12")
         self.assertEqual(self.node.cli("cat", "hf://o/single/d/x").stdout, b"1")
-        self.assertEqual(self.origins("single"), ["hf://o/single@main/d", "s3://bucket/single/d"])
+        self.assertEqual(self.origins("single"), ["hf://o/single@main/d/x", "s3://bucket/single/d/x", "s3://bucket/single/d/y"])
         self.assertEqual(self.node.cli("cat", "hf://o/single/config.json").stdout, b"{}")
 
     def test_commands_that_start_together_read_one_object(self) -> None:
         self.bucket.objects["together/x"] = b"1"
         self.assertEqual(at_once(lambda _: self.node.cli("cat", "s3://bucket/together/x").stdout, range(4)), [b"1"] * 4)
-        self.assertEqual(self.origins("together"), ["s3://bucket/together"])
+        self.assertEqual(self.origins("together"), ["s3://bucket/together/x"])
 
-    def test_objects_of_two_volumes_are_refused_by_their_urls(self) -> None:
+    def test_objects_of_two_volumes_are_read_by_one_command(self) -> None:
         self.bucket.objects.update({"apart/a/x": b"1", "apart/b/x": b"2"})
-        error = self.node.cli("cat", "s3://bucket/apart/a/x", "s3://bucket/apart/b/x", check=2).stderr
-        self.assertIn(b"s3://bucket/apart/a/x and s3://bucket/apart/b/x are in different volumes", error)
+        self.node.cli("ls", "s3://bucket/apart/a")
+        self.assertEqual(self.node.cli("cat", *(f"s3://bucket/apart/{name}/x" for name in "aaba")).stdout, b"1121")
 
     @mounts
     def test_an_object_within_a_volume_is_not_mounted(self) -> None:

@@ -54,7 +54,7 @@ class Bucket(http_servers.Mock):
 
     def list(self, query):
         rows = [f"<Contents><Key>{key}</Key><Size>{len(data)}</Size><ETag>{etag}</ETag><LastModified>2026-01-01T00:00:00.000Z</LastModified></Contents>"
-                for key, (data, etag) in sorted(self.objects.items()) if key.startswith(query["prefix"]) and key > query.get("start-after", "")]
+                for key, (data, etag) in sorted(self.objects.items()) if key.startswith(query.get("prefix", "")) and key > query.get("start-after", "")]
         return 200, {}, f"<ListBucketResult><IsTruncated>false</IsTruncated>{''.join(rows)}</ListBucketResult>".encode()
 
     def get(self, key, wanted):

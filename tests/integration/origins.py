@@ -100,6 +100,12 @@ class OriginCluster(remora.Cluster):
         node.start().wait_cluster()
         return node
 
+    def derive_cache_key(self, name, *options):
+        """Without one, a cache has the cluster key."""
+        path = f"{self.directory}/{name}.key"
+        remora.run("keygen", path, "--from", self.key, "--role", "cache", *options, check=True)
+        return path
+
     def put(self, objects):
         """Writes {key: bytes}. None deletes an object."""
         def write(key, data):

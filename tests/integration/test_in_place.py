@@ -43,7 +43,7 @@ class OneNode(unittest.TestCase):
         write_tree(self.home, {"serve.sh": 'cat "$1/config.json"'})
         replace = {"s3://models": "s3://bucket", "/model": f"{self.home}/model", "python serve.py": "sh serve.sh"}
         _, *commands = guides.commands(PAGE, "The first mount", replace)
-        self.assertRegex(guides.run(self.node, *commands), r"(?s)^{}\n.*mounted.*\nconfig.json\n{}\n")
+        self.assertRegex(guides.run(self.node, *commands), r"(?s)^the nodes of this cluster can now read s3://bucket/llama;[^\n]*\n{}\n.*mounted.*\nconfig.json\n{}\n")
         self.assertEqual(read(self.home / "gpt2/vocab"), b"words")
         self.assertRegex(self.out("mounts"), r"origin: hf://distilbert/distilgpt2@main, listed \w+ ago")
         guides.run(self.node, *guides.commands(PAGE, "Choosing a name and options", {"datasets": "bucket"}))

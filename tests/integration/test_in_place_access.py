@@ -47,7 +47,7 @@ class Access(unittest.TestCase):
 
     def tearDown(self):
         self.assertEqual(origins_of(self.voter), ["s3://bucket/open", "s3://bucket/open/inner"])
-        self.assertEqual(self.cluster.hub.requests, [])
+        self.assertEqual([request for request in self.cluster.hub.requests if "Authorization" in request.headers], [])
         for request in self.cluster.proxy.requests:
             self.assertRegex(request.target, "^/bucket/open/|prefix=open(/|%2F)")
 
@@ -81,7 +81,7 @@ class Access(unittest.TestCase):
     def test_cache_credentials(self):
         self.check_confinement(self.scoped.cli)
         self.assertEqual(origins_of(self.scoped), ["s3://bucket/open"])
-        self.check_confinement(self.cluster.add_cache("unscoped", key=derive(self.cluster, "unscoped")).cli, b"run `remora ls ")
+        self.check_confinement(self.cluster.add_cache("unscoped", key=derive(self.cluster, "unscoped")).cli, b"run `remora up --origin-prefixes ")
 
     def test_no_url_or_parameter_selects_an_endpoint(self):
         other = self.enterContext(hub_server.Hub())

@@ -21,7 +21,8 @@ class Case(unittest.TestCase):
 
     def origins(self, part: str) -> list[str]:
         volumes = json.loads(self.node.cli("volume", "list", "--json").stdout)["volumes"]
-        return sorted(url for volume in volumes if part in (url := volume["origin"].get("object") or volume["origin"]["url"]))
+        urls = [volume["origin"]["object"] or volume["origin"]["url"] for volume in volumes if volume["origin"]]
+        return sorted(url for url in urls if part in url)
 
 
 class Forms(Case):

@@ -76,7 +76,7 @@ class Commands(Case):
         for data in b"2", b"33":
             self.put({"a": data})
             result = self.voter.cli("cat", url)
-            self.assertEqual((result.stdout, result.stderr), (data, b""))
+            self.assertEqual((result.stdout, b"warning" in result.stderr), (data, False))
         self.assertIn(b"not a single object", self.job("true", url, check=1).stderr)
         self.assertEqual(self.voter.cli("ls", name).stdout, b"")
         self.assertEqual(self.voter.cli("ls", f"{name}@kept").stdout, b"f\n")

@@ -23,7 +23,7 @@ class Case(unittest.TestCase):
         self.hub.publish("lab/model", {"config.json": b"{}", "d/w.safetensors": b"w" * 100_000})
 
         # It has a token too, which it must not use either.
-        self.cache = self.cluster.add_cache("cache", credentials=True)
+        self.cache = self.cluster.add_cache("cache", key=self.cluster.derive_cache_key("cache"), credentials=True)
 
     def allow(self, *arguments: str) -> None:
         self.voter.arguments = [*self.voter.arguments, *arguments]
@@ -39,11 +39,11 @@ class Public(Case):
         self.assertEqual((result.stdout, result.stderr), (b"{}", b""))
         self.assertEqual(at_once(lambda _: self.cache.cli("ls", "hf://lab/model").stdout, range(4)), [b"config.json\nd\n"] * 4)
         self.assertEqual(len(self.voter.cli("cat", "hf://lab/model/d/w.safetensors").stdout), 100_000)
-        self.voter.cli("refresh", "hf://lab/model")
-
-        self.assert_no_token_was_sent()
         origins = [volume["origin"] for volume in ask(self.voter, "volume", "list")["volumes"]]
         self.assertEqual([(origin["anonymous"], origin["expires"]) for origin in origins], [(True, True)] * 2)
+
+        self.voter.cli("refresh", "hf://lab/model")
+        self.assert_no_token_was_sent()
 
     @mounts
     def test_a_run_serves_a_new_model(self) -> None:
@@ -93,24 +93,22 @@ class Private(Case):
         refusal = self.cache.cli("ls", "s3://bucket/models", check=1).stderr.decode()
         self.allow(*shlex.split(re.search("`remora up (.*?)`", refusal)[1]))
 
+        for url in "s3://bucket/models2", "s3://bucket/models@2", "s3://bucket", "hf://lab/gated2":
+            self.assertIn(b"--origin-prefixes", self.cache.cli("ls", url, check=1).stderr, url)
         self.assertEqual(self.cache.cli("cat", "s3://bucket/models/x").stdout, b"x")
         result = self.cache.cli("ls", "s3://bucket/models")
         self.assertEqual((result.stdout, b"can now read s3://bucket/models;" in result.stderr), (b"w\nx\n", True))
         self.assertEqual(self.cache.cli("cat", "hf://lab/gated/f").stdout, b"1")
-        for url in "s3://bucket/models2", "s3://bucket/models@2", "s3://bucket", "hf://lab/gated2":
-            self.assertIn(b"--origin-prefixes", self.cache.cli("ls", url, check=1).stderr, url)
 
     def test_the_setting_of_a_cache_allows_nothing(self) -> None:
-        cache = self.cluster.add_cache("hopeful", "--origin-prefixes", "s3://", credentials=True)
+        cache = self.cluster.add_cache("hopeful", "--origin-prefixes", "s3://", key=self.cluster.derive_cache_key("hopeful"), credentials=True)
         cache.cli("ls", "s3://bucket/hr", check=1)
         cache.cli("volume", "create", "v", "--origin", "hf://lab/model", "--anonymous", check=7)
         self.assertEqual(self.bucket.requests, [])
 
     def test_a_scoped_cache_gains_nothing(self) -> None:
         self.allow("--origin-prefixes", "s3://bucket")
-        key = f"{self.cluster.directory}/scoped.key"
-        remora.run("keygen", key, "--from", self.cluster.key, "--role", "cache", "--volume", "mine", check=True)
-        scoped = self.cluster.add_cache("scoped", key=key)
+        scoped = self.cluster.add_cache("scoped", key=self.cluster.derive_cache_key("scoped", "--volume", "mine"))
 
         for url in "hf://lab/model", "s3://bucket/models":
             scoped.cli("ls", url, check=1)

@@ -28,7 +28,7 @@ class Case(unittest.TestCase):
         self.voter = self.cluster[1]
         self.voter.program = program
         self.enterContext(self.cluster)
-        self.cache = self.cluster.add_cache("cache")
+        self.cache = self.cluster.add_cache("cache", key=self.cluster.derive_cache_key("cache"))
 
     def shared(self) -> set[str]:
         """All that the cache can read by the names of volumes. Each object has its key as its data."""
@@ -59,7 +59,7 @@ class Cluster(Case):
         self.expect_shared("README.md", "LICENSE", "models/a/w")
         self.assertEqual(self.cache.cli("cat", url).stdout, b"README.md")
         self.cache.cli("cat", "s3://bucket/hr/pay.csv", check=1)
-        self.assertFalse([request for request in self.bucket.requests if re.search("prefix=(&|$)", request.target)])
+        self.assertFalse([request for request in self.bucket.requests if "list-type" in request.target and not re.search("prefix=[^&]", request.target)])
 
         self.bucket.put("README.md", b"new")
         self.assertEqual(self.cache.cli("cat", url).stdout, b"new")

@@ -80,6 +80,7 @@ class Commands(Case):
         self.assertIn(b"not a single object", self.job("true", url, check=1).stderr)
         self.assertEqual(self.voter.cli("ls", name).stdout, b"")
         self.assertEqual(self.voter.cli("ls", f"{name}@kept").stdout, b"f\n")
+        self.voter.cli("ls", self.url)
         self.assertNotIn(b"warning", self.voter.cli("refresh", self.url).stderr)
         self.assertNotIn(name.encode(), self.voter.cli("doctor", check=None).stdout)
 

@@ -63,7 +63,7 @@ enum gossip_member_state {
 /* A connection carries both directions, so the node works with members that only dial out. */
 #define GOSSIP_FEATURE_TWO_WAY (1u << 14)
 #define GOSSIP_FEATURE_LINKS   (1u << 15) /* A voter shares links to an origin. No volume records it. */
-/* A node reports its uses of implicit volumes: gossip/idle.h. No volume records it. */
+/* A node reports its uses of implicit volumes: gossip/idle.h. On a volume: GOSSIP_ORIGIN_NAME_EXACT. */
 #define GOSSIP_FEATURE_EXPIRY        (1u << 16)
 #define GOSSIP_FEATURE_LEAVES        (1u << 17) /* gossip/leaves.h. No volume records it. */
 #define GOSSIP_FEATURE_CLOUD_BUCKETS (1u << 18) /* a bucket on Google Cloud or Azure */

@@ -18,7 +18,7 @@
 #include <string.h>
 
 #define REGISTRY_COPY_MS 2000 /* twice the interval at which a node copies the registry */
-#define PETITIONS_MAX    3    /* Another cache may delete a new volume whose URL has turned out to be an object. */
+#define PETITIONS_MAX    3 /* Another cache may delete a new volume whose URL has turned out to be an object. */
 
 struct resolving {
     struct origin_word word;

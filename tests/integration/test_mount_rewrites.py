@@ -289,6 +289,19 @@ class BackgroundCommits(Mounted):
         file.close()
         self.wait_published("older", None)
 
+    def test_an_earlier_transaction_does_not_release_a_removal(self) -> None:
+        """SQLite maps its index, whose pages the kernel writes back only for the next commit."""
+        self.commit_good("older")
+        self.node.cli("hold", self.top)
+        database = self.enterContext(contextlib.closing(sqlite3.connect(f"{self.top}/db", isolation_level=None)))
+        database.executescript("PRAGMA journal_mode = WAL; CREATE TABLE t (x)")
+        os.unlink(f"{self.top}/older")
+        self.begin_rewrite("model")
+
+        self.node.cli("hold", "--release", self.top)
+        self.wait_for_timer()
+        self.assertEqual(self.published("older"), GOOD)
+
     def test_neither_an_earlier_save_nor_an_empty_file_delays_a_removal(self) -> None:
         self.commit_good("model", "older")
         self.begin_rewrite("model")
@@ -321,7 +334,7 @@ class BackgroundCommits(Mounted):
         self.node.cli("hold", self.top)  # The timer would otherwise add a commit to the log.
         self.commit_good("model")
         script = 'exec >"$0"; printf "\\0half"; exit 1'
-        failed = self.node.cli("run", "-v", f"v:{self.top}-run:commit=auto", "--", "sh", "-c", script, f"{self.top}-run/model", check=None)
+        failed = self.node.cli("run", "-v", f"v:{self.top}-run", "--", "sh", "-c", script, f"{self.top}-run/model", check=None)
         self.assertEqual(self.published("model"), b"\0half")
 
         torn, good = json.loads(self.voter.cli("log", "v", "--json").stdout)["commits"]

@@ -315,6 +315,13 @@ static void note_handle(struct mount_inode_save *save, uint64_t handle, bool is_
         save->handle = handle;
 }
 
+/* Lock held. */
+static bool is_sqlite_index(const struct mount_inode *inode)
+{
+    const struct mount_name *name = inode->names;
+    return name != NULL && replica_journal_is_index((struct replica_path){name->text, name->size});
+}
+
 /* The kernel sends the descriptor's current flags with each write. */
 void mount_saves_note_write(const struct mount_change *change, const struct fuse_file_info *info)
 {
@@ -328,9 +335,11 @@ void mount_saves_note_write(const struct mount_change *change, const struct fuse
                                              .is_mapped = change->is_writeback};
 
     pthread_mutex_lock(&mount->inodes.lock);
-    /* The pages of a mapping may be those of the killed writer, which arrive late. */
+    /* The pages of a mapping arrive late, often only for a commit. They may be those of the killed writer. Those of
+     * SQLite's index belong to a transaction that has counted already, and must not release a later removal. */
     const bool is_abandoned = save->rules.state == REPLICA_SAVE_ABANDONED;
-    const bool counts = change->inode->writers > 0 && !(is_abandoned && change->is_writeback);
+    const bool is_late = change->is_writeback && (is_abandoned || is_sqlite_index(change->inode));
+    const bool counts = change->inode->writers > 0 && !is_late;
     if (counts && is_abandoned)
         set_writer(mount, change->inode, fuse_req_ctx(change->req)->pid, info->fh);
     if (counts) {

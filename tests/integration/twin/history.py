@@ -1,6 +1,7 @@
 """The states of the twin, one for each step. An instant is the number of a state."""
 import dataclasses
 import enum
+import itertools
 import os
 
 from .trees import DIRECTORY, read_directory
@@ -30,6 +31,7 @@ class Role:
     killed_by: int | None = None
     previous: bytes | None = None  # the complete data that the truncation has destroyed
     was_meant: bool = False  # A program has asked for a commit that may take it unfinished.
+    may_stay: bool = False  # Its writer was killed after a step that could be taken for a finished change.
     may_lag: bool = False  # The manual allows this open file more time than two intervals.
     synced: bytes | None = None
 
@@ -105,6 +107,16 @@ class History:
             entry = Entry(inode, value, self.role(inode))
             entries[path] = before[path] if before.get(path) == entry else entry  # The states share their data.
         self.states.append(State(step, entries, has_synced))
+
+    def has_changed_since(self, instant):
+        """Returns whether anything but logs and unfinished files may have changed."""
+        pairs = itertools.pairwise(self.states[instant:])
+        return any(after.step != Step.OTHER or before.entries.keys() - after.entries.keys() for before, after in pairs)
+
+    def has_finished_since(self, instant):
+        """Returns whether a program has certainly finished or removed a file."""
+        pairs = itertools.pairwise(self.states[instant:])
+        return any(after.step == Step.REMOVAL or {*after.finished.values()} - {*before.finished.values(), DIRECTORY} for before, after in pairs)
 
     def versions(self, path, inode, first, last):
         """Yields the names and entries that this path or this file had from one instant to another."""

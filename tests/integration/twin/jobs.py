@@ -212,6 +212,32 @@ class ReplaceDataSet(Job):
             yield from self.save(f"{stem}-{number}")
 
 
+class WriteParts(Job):
+    """Writes the parts of a data set side by side, and closes them one after the other, as PyArrow does."""
+
+    FIRST_FILES = ("table/schema",)
+
+    def work(self):
+        files = []
+        for _ in range(3):
+            files.append((yield from self.write_all(self.new_name("table/part"))))
+
+        for file in files:
+            self.program.close(file)
+            yield DELICATE
+
+
+class Download(Job):
+    """Notes its progress in another file, as Ollama does. A retry would skip what the notes call complete."""
+
+    FIRST_FILES = ("manifest",)
+
+    def work(self):
+        path = self.new_name("blob")
+        yield from self.save(path, self.save(f"{path}.progress"))
+        yield from self.remove([f"{path}.progress"])
+
+
 class WriteInPlace(Job):
     FIRST_FILES = ("table.bin",)
 
@@ -269,4 +295,5 @@ class GetMoved(Job):
         mover.exit()
 
 
-JOBS = Overwrite, Overwrite, Rename, Rename, RenameDirectory, Rotate, Rotate, ReplaceDataSet, ReplaceDataSet, WriteInPlace, Study, Study, GetMoved
+JOBS = (Overwrite, Overwrite, Rename, Rename, RenameDirectory, Rotate, Rotate, ReplaceDataSet, ReplaceDataSet, WriteParts, Download,
+        WriteInPlace, Study, Study, GetMoved)

@@ -2,6 +2,7 @@
 
 1. A commit shows the twin as it was at one instant, and no earlier than the commit before it.
 2. A file that is being saved has its previous version. It is absent only if other nodes had none.
+   A killed writer's new file stays absent only if nothing was finished after its creation.
 3. Removals that no finished change follows wait for a later save. Other nodes stay at the instant before them.
 4. Whatever is finished gets published.
 
@@ -149,6 +150,7 @@ class Oracle:
 
         if self._may_be_absent(path, entry, instant):
             allowed += [None, b""] if self.is_shared else [None]
+            allowed += [old.value for _, old in versions if old.role.may_stay]
         return allowed
 
     def _may_be_absent(self, path, entry, instant):

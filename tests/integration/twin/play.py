@@ -20,8 +20,8 @@ from .program import APPEND, Program
 from .trees import DIRECTORY, Reader
 
 MOUNT, MOUNT_SHARED = "mount", "mount --shared"
-RUN_AUTO, RUN_SHARED, RUN_SUCCESS = "run :commit=auto", "run :shared", "run :commit=success"
-MODES = [MOUNT] * 4 + [RUN_AUTO] * 3 + [MOUNT_SHARED, RUN_SHARED, RUN_SUCCESS]
+RUN, RUN_SHARED, RUN_SUCCESS = "run", "run :shared", "run :commit=success"
+MODES = [MOUNT] * 4 + [RUN] * 3 + [MOUNT_SHARED, RUN_SHARED, RUN_SUCCESS]
 
 EVENTS_MAX = 7
 LOG_BYTES = 2000
@@ -112,7 +112,7 @@ class Play:
             self.node.cli("mount", self.volume, self.mount, *options)
             return Place(self.mount)
 
-        prefix = [remora.REMORA, "run", "-v", f"{self.volume}:{self.mount}{options[0]}", "--"]
+        prefix = [remora.REMORA, "run", "-v", f"{self.volume}:{self.mount}{''.join(options)}", "--"]
         return Place(self.mount, prefix, {**os.environ, "REMORA_SOCKET": self.node.socket})
 
     def start_program(self):
@@ -303,7 +303,7 @@ class Play:
                 raise Fault("a failed run has published files", f"in {self.reader.seen - 1} commits")
 
         # A shared mount has set these files aside long ago.
-        torn = [path for path, entry in killed.items() if entry.value]
+        torn = [path for path, entry in killed.items() if entry.value not in (b"", self.oracle.published.get(path))]
         if torn and is_published and not self.is_shared and not any(path in said for path in killed):
             raise Fault("a killed writer's file is not named", f"{torn[0]} is not in {said!r}")
 

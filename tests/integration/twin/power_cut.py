@@ -36,8 +36,18 @@ class PowerCut:
     def _instants_of(self, path):
         return [instant for instant in range(self.first, self.last + 1) if path in self.states[instant].entries]
 
+    def _may_stay(self, path, value):
+        """The cut has killed every writer. A new file stays as it is if something was finished after its creation."""
+        entry = self.history.entries.get(path)
+        if entry is None or entry.value != value or not entry.role.is_unfinished or self.before.get(path):
+            return False
+        return self.history.has_changed_since(entry.role.began)
+
     def _is_complete_version(self, path, value):
         """A rename may have been undone, so any version of a file that once had this name counts."""
+        if self._may_stay(path, value):
+            return True
+
         inodes = {self.states[instant].entries[path].inode for instant in self._instants_of(path)}
         for inode in inodes:
             for name, entry in self.history.versions(path, inode, self.first, self.last):
@@ -46,7 +56,7 @@ class PowerCut:
                     return True
                 if entry.role.is_log and entry.value.startswith(value):
                     return True
-                if entry.value == value and (not entry.role.is_unfinished or entry.role.was_meant):
+                if entry.value == value and (not entry.role.is_unfinished or entry.role.was_meant or entry.role.may_stay):
                     return True
         return False
 

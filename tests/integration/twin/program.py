@@ -57,7 +57,7 @@ class Program:
         previous = old and (old.role.previous if old.role.is_unfinished else old.value)
 
         file = self._open(f"{'mkstemp' if flags == MKSTEMP else 'begin to save'} {path}", path, flags, in_thread)
-        self._declare_open(file.inode, is_unfinished=True, killed_by=None, previous=previous, synced=None)
+        self._declare_open(file.inode, is_unfinished=True, is_log=False, killed_by=None, may_stay=False, previous=previous, synced=None)
         self.history.record(Step.OTHER)
         return file
 
@@ -241,5 +241,20 @@ class Program:
 
         for inode in self._open_inodes():
             if self.history.role(inode).is_unfinished:
-                self.history.declare(inode, killed_by=number)
+                self._declare_killed(inode, number)
         self.history.record(Step.OTHER)
+
+    def _declare_killed(self, inode, number):
+        """A tree with the later changes, but without this new file, never existed. So the file stays as it is.
+
+        It counts as a log then. The kill has finished nothing, and must not release the removal of a checkpoint."""
+        history, began = self.history, self.history.role(inode).began
+        names = {name for name, _ in history.versions(None, inode, began, history.now)}
+        has_data = any(entry.value for _, entry in history.versions(None, inode, history.now, history.now))
+        is_new = not any(entry.value for name in names for _, entry in history.versions(name, inode, 0, began - 1))
+
+        if has_data and is_new and history.has_finished_since(began):
+            self._declare_complete(inode)
+            history.declare(inode, is_log=True)
+        else:
+            history.declare(inode, killed_by=number, may_stay=history.has_changed_since(began))

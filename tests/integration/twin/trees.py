@@ -8,6 +8,7 @@ import os
 import pathlib
 import sqlite3
 import tempfile
+import zlib
 
 DIRECTORY = "a directory"
 SET_ASIDE = "lost+found"
@@ -16,7 +17,7 @@ JOURNALS = "-journal", "-wal"
 
 def describe(value):
     if isinstance(value, bytes):
-        return f"{len(value)} bytes ({value[:5].hex()})"
+        return f"{len(value)} bytes ({zlib.crc32(value):08x})"
     if isinstance(value, tuple):
         return f"{len(value)} rows"
     return value or "nothing"

@@ -42,6 +42,8 @@ def count_versions(values):
 
 
 class Library:
+    PART = None  # one of several files that the third save writes at once, if its name is known
+
     def check_published(self, top):
         """Raises an exception if another node lacks something that no kill may destroy."""
 
@@ -59,6 +61,8 @@ class Pandas(Library):
 
 class PyArrow(Pandas):
     """Replaces the parts of each partition itself, from its own threads."""
+
+    PART = "data/shard=0/part-3-0.parquet"
 
     def save(self, top, version):
         pyarrow.dataset.write_dataset(pyarrow.Table.from_pandas(draw_frame(version)), f"{top}/data", format="parquet",

@@ -25,6 +25,7 @@ from libraries import LIBRARIES, ROWS
 CONTEXT = multiprocessing.get_context("fork")
 OUTPUTS = ">job.log", "| tee job.log"
 KILLS = int(os.environ.get("REMORA_LIBRARY_KILLS", "4"))  # for each library and output
+BEFORE_CLOSE = "before the last close"
 ARRIVAL_S = 60
 POLL_S = 0.5
 
@@ -105,8 +106,10 @@ class Case:
             time.sleep(POLL_S)
 
     def run(self, expected, draw):
-        """Saves two versions, and then a third, which is killed unless `draw` is None. Returns the outcome."""
-        command = [remora.REMORA, "run", "-q", "-v", f"{self.volume}:{self.mount}:commit=auto", "--", "sh", "-c", "echo $$; read code; exit $code"]
+        """Saves two versions, and then a third, which is killed unless `draw` is None. Returns the outcome.
+
+        `draw` chooses the moment of the kill, or is BEFORE_CLOSE."""
+        command = [remora.REMORA, "run", "-q", "-v", f"{self.volume}:{self.mount}", "--", "sh", "-c", "echo $$; read code; exit $code"]
         with subprocess.Popen(command, env={**os.environ, "REMORA_SOCKET": self.node.socket}, text=True, stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE) as run:
             launcher = int(run.stdout.readline())
@@ -135,6 +138,10 @@ class Case:
             seconds, size = time.monotonic() - began, count_written(process) - written
             self.wait_for_arrival(expected[version])
 
+        if draw is BEFORE_CLOSE:
+            self.kill_before_close(process, job, expected)
+            return
+
         written = count_written(process)
         job.send(3)
         if draw is None:
@@ -151,6 +158,26 @@ class Case:
             while count_written(process) < goal and not job.poll(0.0002):
                 pass
         process.kill()
+
+    def kill_before_close(self, process, job, expected):
+        """All data is written, and all files but one are closed. A random kill very seldom hits that moment."""
+        part = f"{self.mount}/{self.library.PART}"
+
+        def has_only_that_part_open():
+            paths = [os.readlink(fd) for fd in pathlib.Path(f"/proc/{process.pid}/fd").iterdir()]
+            return [path for path in paths if path.startswith(os.path.dirname(os.path.dirname(part)))] == [part]
+
+        delay = f"inject=close:delay_enter={ARRIVAL_S * 10}s"
+        command = ["strace", "-f", "-p", str(process.pid), "-P", part, "-e", "trace=close", "-e", delay, "-o", "/dev/null"]
+        with subprocess.Popen(command, stderr=subprocess.PIPE) as tracer:
+            try:
+                assert b"attached" in tracer.stderr.readline()
+                job.send(3)
+                mount = f"/proc/{process.pid}/root{self.mount}"
+                remora.wait_for("the parts are not written", lambda: ask(self.library.load, mount) == expected[3] and has_only_that_part_open())
+            finally:
+                process.kill()
+                tracer.kill()
 
     def compare_after_kill(self, expected):
         fetched = self.fetch()
@@ -195,10 +222,12 @@ def main(names):
 
             expected = save_locally(kind(), pathlib.Path(cluster.directory, kind.__name__))
             outcomes = collections.Counter()
-            for number, (output, kill) in enumerate(itertools.product(OUTPUTS, range(KILLS + 1))):
+            kills = [*range(KILLS + 1), *([BEFORE_CLOSE] if kind.PART else [])]
+            for number, (output, kill) in enumerate(itertools.product(OUTPUTS, kills)):
                 case = Case(cluster, kind(), output, f"{kind.__name__.lower()}{number}")
+                draw = BEFORE_CLOSE if kill is BEFORE_CLOSE else random.Random(f"{seed} {case.volume}")
                 try:
-                    outcomes[case.run(expected, random.Random(f"{seed} {case.volume}") if kill else None)] += 1
+                    outcomes[case.run(expected, draw if kill else None)] += 1
                 except AssertionError as fault:
                     print(f"{case.volume}, with {output}{', killed' if kill else ''}: {fault}", flush=True)
                     failures += 1

@@ -22,7 +22,7 @@ class Growth(Fleet):
         cache = self.add("cache", self.network.site())
         first.sh(f"""remora up; remora volume create runs; head -c 3M /dev/urandom >weights
             remora put runs weights /; mkdir m
-            (set +e; remora run -v runs:$PWD/m:commit=auto -- sh -ec '{JOB}'; echo $? >status) >job 2>&1 &""")
+            (set +e; remora run -v runs:$PWD/m -- sh -ec '{JOB}'; echo $? >status) >job 2>&1 &""")
         first.wait_for("test -s steps")
         self.assertEqual(set(re.findall(r"(\S+):\d+ ", first.sh("ss -Hltn"))), {"127.0.0.1"})
 

@@ -88,23 +88,28 @@ class Conflicts(TwoMounts):
         self.assertEqual(os.stat(f"{top}/chmod").st_mode & 0o777, 0o600)
 
     def test_the_time_of_a_save_is_that_of_its_last_write(self):
-        self.begin(lambda top: [write(f"{top}/{name}", b"old") for name in ("touched", "continued")])
+        names = "touched", "linked", "dated"
+        self.begin(lambda top: [write(f"{top}/{name}", b"old") for name in names])
         write(f"{self.b}/touched", b"earlier")
-        with open(f"{self.b}/continued", "wb", buffering=0) as continued:
-            continued.write(b"begun earlier, ")
+        with open(f"{self.b}/linked", "wb", buffering=0) as linked, open(f"{self.b}/dated", "wb", buffering=0) as dated:
+            for file in linked, dated:
+                file.write(b"begun earlier, ")
             self.first.cli("ls", self.volume)  # The clocks count milliseconds.
-            for name in "touched", "continued":
+            for name in names:
                 write(f"{self.a}/{name}", b"between")
             self.commit(self.first)
-            continued.write(b"ended later")
-        os.link(f"{self.b}/continued", f"{self.b}/best")
+            for file in linked, dated:
+                file.write(b"ended later")
+        os.link(f"{self.b}/linked", f"{self.b}/best")
+        for data in b"first", b"second":  # After a rewrite, a change of times makes a new draft.
+            write(f"{self.b}/other", data)
         os.utime(f"{self.b}/touched")
-        os.utime(f"{self.b}/continued", (1, 1))
+        os.utime(f"{self.b}/dated", (1, 1))
         self.second.cli("ls", self.volume)
         self.commit(self.second)
 
         top = self.published()
-        self.assertEqual((read(f"{top}/d/touched"), read(f"{top}/d/continued")), (b"between", b"begun earlier, ended later"))
+        self.assertEqual([read(f"{top}/d/{name}") for name in names], [b"between"] + [b"begun earlier, ended later"] * 2)
         self.assertEqual([read(path) for path in glob.glob(f"{top}/lost+found-*/d/*")], [b"earlier"])
         self.assertRegex(self.second.cli("status").stdout.decode(), r"conflict at d/touched.*lost\+found-.*/d/touched")
 

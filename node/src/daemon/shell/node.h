@@ -98,6 +98,8 @@ const struct gossip_peer *node_get_peer(struct node *node);
 uint64_t node_settle_bytes(const struct node *node, const struct replica_id *view);
 /* A program has just changed the data of that draft. Any thread. */
 void node_settle_note_write(struct node *node, uint64_t draft);
+/* A new draft continues the draft `base`, and takes over the time of its last write. */
+void node_settle_note_successor(struct node *node, uint64_t base, uint64_t draft);
 /* Whether the node commits that view by itself: it is AUTO, and its volume was not deleted. */
 bool node_publishes(const struct node *node, const struct replica_view_info *info);
 const struct node_config *node_get_config(struct node *node);

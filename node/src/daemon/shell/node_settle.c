@@ -54,9 +54,9 @@ static uint64_t tag_of(uint64_t draft)
     return draft / NODE_WRITE_TIMES << WRITE_TIME_BITS;
 }
 
-void node_settle_note_write(struct node *node, uint64_t draft)
+static void set_last_write(struct node *node, uint64_t draft, uint64_t written_ms)
 {
-    atomic_store_explicit(&node->write_times[draft % NODE_WRITE_TIMES], tag_of(draft) | node_wall_ms(),
+    atomic_store_explicit(&node->write_times[draft % NODE_WRITE_TIMES], tag_of(draft) | written_ms,
                           memory_order_relaxed);
 }
 
@@ -65,6 +65,16 @@ static uint64_t find_last_write(struct node *node, uint64_t draft)
 {
     const uint64_t written_ms = atomic_load(&node->write_times[draft % NODE_WRITE_TIMES]) ^ tag_of(draft);
     return written_ms >> WRITE_TIME_BITS == 0 ? written_ms : 0;
+}
+
+void node_settle_note_write(struct node *node, uint64_t draft)
+{
+    set_last_write(node, draft, node_wall_ms());
+}
+
+void node_settle_note_successor(struct node *node, uint64_t base, uint64_t draft)
+{
+    set_last_write(node, draft, find_last_write(node, base));
 }
 
 /* Settling */

@@ -238,6 +238,9 @@ static int take_draft(struct file_begin *begin)
         replica_draft_close(&begin->draft); /* the view names it: its file stays */
     if (version == NULL)
         return REPLICA_E_NOMEM;
+    if (begin->base->source == FILE_DRAFT)
+        node_settle_note_successor(file->files->node, replica_draft_number(begin->base->draft),
+                                   replica_draft_number(begin->draft));
     begin->draft = NULL;
     exchange_version(file, version);
     if (unnamed) {

@@ -162,6 +162,18 @@ class Machine(Case):
         self.assertEqual(self.readers(f"{top}/a/w"), {0})
         self.assertEqual([mount["private"] for mount in json.loads(self.voter.cli("mounts", "--json").stdout)["mounts"]], [True])
 
+    @needs_previous
+    def test_a_mount_of_the_previous_release_stays_open_and_can_be_repeated(self) -> None:
+        top = f"{self.cluster.directory}/top"
+        restart(self.voter, PREVIOUS)
+        subprocess.run([PREVIOUS, "--socket", self.voter.socket, "mount", "s3://bucket/models", top], capture_output=True, check=True)
+        self.addCleanup(self.voter.cli, "umount", top, check=None)
+
+        restart(self.voter, remora.REMORA)
+        remora.wait_for("the mount does not return", lambda: os.path.exists(f"{top}/a/w"))
+        self.assertNotIn(b"--all-users", self.voter.cli("mount", "s3://bucket/models", top).stderr)
+        self.assertEqual(self.readers(f"{top}/a/w"), {0, OTHER, THIRD})
+
     def test_the_setting_mount_and_the_programs_of_a_run_admit_other_users(self) -> None:
         top = f"{self.cluster.directory}/top"
         drop = "setpriv", f"--reuid={OTHER}", f"--regid={OTHER}", "--clear-groups"

@@ -28,7 +28,6 @@ struct mounting {
     struct api_call *call; /* NULL: gone */
     bool is_done;
     bool is_temporary;
-    bool is_private;
     char path[NODE_MOUNT_PATH_MAX + 1];
     struct replica_id view; /* that is shown there */
     struct api_path sub;
@@ -144,6 +143,17 @@ static void reply_with_reference(struct api_call *call, const struct mounting *m
     api_call_reply_fd(call, fd);
 }
 
+/* The call may have joined an earlier mount, whose privacy can differ from what it has asked for. */
+static bool is_private(const struct api_call *call, const struct replica_id *view)
+{
+    struct node_mount_info info;
+
+    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++)
+        if (replica_id_equal(&info.view, view))
+            return info.options->is_private;
+    return false;
+}
+
 static void reply_mounted(void *context, int code, const char *message)
 {
     struct mounting *mounting = context;
@@ -157,7 +167,7 @@ static void reply_mounted(void *context, int code, const char *message)
     api_pack_id(&call->result, "view", &mounting->view);
     api_pack_cstr(&call->result, "path", mounting->path);
     api_pack_cstr(&call->result, "warning", message);
-    api_pack_bool(&call->result, "private", mounting->is_private);
+    api_pack_bool(&call->result, "private", is_private(call, &mounting->view));
     if (mounting->is_temporary)
         reply_with_reference(call, mounting);
     else
@@ -281,7 +291,6 @@ static void create(struct api_call *call, struct mounting *mounting, struct node
     request->timeout_ms = call->timeout_ms;
     request->progress = on_mount_progress;
     mounting->is_temporary = request->options.temporary;
-    mounting->is_private = request->options.is_private;
     mounting->is_done = false;
     node_mounts_add(node_get_mounts(api_node(call->api)), request, &mounting->view, reply_mounted, mounting);
 }

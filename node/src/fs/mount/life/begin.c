@@ -559,6 +559,8 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
         !replica_view_sub_matches(view, wanted.sub))
         return NULL;
 
+    /* The node has chosen this option, from what it knew of the source at that time. */
+    wanted.is_private = mount->options.is_private;
     mounts_show_as_own(&wanted);
     if (mount->options.user != wanted.user || !mount_options_agree(&mount->options, &wanted, 0))
         return NULL;

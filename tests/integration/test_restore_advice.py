@@ -133,20 +133,20 @@ class Advice(unittest.TestCase):
         self.assertEqual(self.published("model"), b"good")
 
     def test_a_failed_run_prints_the_commands_that_restore_the_files_which_it_replaced_last(self) -> None:
-        """The log's commit comes after the checkpoint's, and another job on this node commits in between."""
+        """Another job on this node commits too. Restoring the log would remove other jobs' lines, and restoring a file that is changed in place could damage a database."""
         for options, top in ("", ""), (":shared", ""), (":sub=job 7", "job 7/"):
-            for name in "model", "log", "theirs":
+            for name in "model", "log", "database", "theirs":
                 self.node.cli("put", "--force", "v", "-", f"/{top}{name}", input=GOOD)
             program = self.node.program
             script = f"""printf "\\0half" >"$0"; echo | tee "$0-new{options}"
                 until [ "$({program} cat v '{top}model' | wc -c)" = 5 ]; do sleep 0.1; done
                 {'' if options == ':shared' else f"echo | {program} put -q --force v - '/{top}theirs'"}
-                echo line >>"{self.place}/log"; exit 1"""
+                printf page 1<>"{self.place}/database"; echo line >>"{self.place}/log"; exit 1"""
 
             commands = [shlex.split(words) for words in re.findall(r"`remora (restore \S+ \S*/.*)`", self.run_script(options, script).decode())]
-            self.assertEqual([words[2] for words in commands], [f"/{top}log", f"/{top}model"])
+            self.assertEqual([words[2] for words in commands], [f"/{top}model"])
             for _ in range(2):
-                self.voter.cli(*commands[1])
+                self.voter.cli(*commands[0])
                 self.assertEqual(self.published(f"{top}model"), GOOD)
 
     def test_a_run_that_has_replaced_nothing_suggests_no_restore(self) -> None:

@@ -226,6 +226,7 @@ static void free_view(struct replica_view *view)
     view_ops_free(view);
     replica_identity_index_free(view);
     replica_path_set_close(&view->replaced);
+    replica_view_overwritten_clear(view);
     view_removals_close(view);
     view_abandoned_close(view);
     view_previous_forget_moves(view);

@@ -26,6 +26,7 @@
 #include "replica/view_leftover.h"
 #include "replica/view_limit.h"
 #include "replica/view_mount.h"
+#include "replica/view_overwritten.h"
 #include "replica/view_partial.h"
 #include "replica/view_quota.h"
 #include "replica/view_shown.h"
@@ -198,6 +199,7 @@ struct replica_view {
     bool has_diverged;                /* view_diverged.c has records. */
     bool has_copies;                  /* So has view_copies.c. */
     uint64_t told_generation;         /* replica_view_copies_tell */
+    char *overwritten[REPLICA_VIEW_OVERWRITTEN_MAX]; /* owned; unused places are NULL, and come last */
     bool closing;
     bool is_snapshot_lost;             /* replica/view_snapshot.h */
     uint64_t blind_generation;         /* Grafts that were made before it have lost their snapshot. */

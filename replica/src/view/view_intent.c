@@ -110,16 +110,31 @@ static void note_save(const struct replica_view *view, struct view_record *recor
     record->trace.intent.is_own = true;
 }
 
-int replica_view_intent_note_save(struct replica_view *view, struct replica_path path,
-                                  struct replica_kv_batch *log)
-{
-    return note_file(view, path, note_save, log);
-}
-
 /* A file that takes the place of a removed one replaces that, however it is written. */
 static bool is_new(const struct view_record *record)
 {
     return record->base_generation == 0 && replica_stamp_is_zero(&record->base);
+}
+
+static bool has_earlier_version(struct replica_view *view, struct replica_path path)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+    struct view_record record = {0};
+
+    const bool has_version = view_unfinished_find_target(view, path, text, &name) == 0 &&
+                             view_record_find(view, &name, &record) == 0 && !is_new(&record);
+    view_record_close(&record);
+    return has_version;
+}
+
+int replica_view_intent_note_save(struct replica_view *view, struct replica_path path,
+                                  struct replica_kv_batch *log)
+{
+    if (has_earlier_version(view, path))
+        replica_view_overwritten_add(view, path);
+
+    return note_file(view, path, note_save, log);
 }
 
 /* A program may create its log before it opens it. */

@@ -1,5 +1,7 @@
 #include "services/api/view_killed.h"
 
+#include "replica/view_overwritten.h"
+
 #include <string.h>
 
 static void pack_paths(struct api_pack *out, const char *key, const struct replica_path_set *paths)
@@ -12,6 +14,17 @@ static void pack_paths(struct api_pack *out, const char *key, const struct repli
         const struct replica_path path = replica_path_set_at(paths, i);
         api_pack_str(out, NULL, path.text, path.size);
     }
+    api_pack_end(out);
+}
+
+static void pack_overwritten(struct api_pack *out, const struct replica_view *view)
+{
+    if (replica_view_overwritten_at(view, 0) == NULL)
+        return;
+
+    api_pack_list(out, "overwritten");
+    for (size_t i = 0; replica_view_overwritten_at(view, i) != NULL; i++)
+        api_pack_cstr(out, NULL, replica_view_overwritten_at(view, i));
     api_pack_end(out);
 }
 
@@ -29,6 +42,7 @@ void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
     pack_paths(out, "abandoned", &abandoned);
     pack_paths(out, "torn", &torn);
     pack_paths(out, "unfinished_paths", replica_view_unfinished_moved(view));
+    pack_overwritten(out, view);
 
     replica_path_set_close(&abandoned);
     replica_path_set_close(&torn);

@@ -25,7 +25,8 @@ static void check_view(void *context, const struct cli_value *view)
             check->code =
                 cli_fail(CLI_BUSY,
                          "%s: another writer has changed /%s too, so the volume lacks this run's changes to "
-                         "it; they are in /%s. Repeat the run, or let such jobs use :shared",
+                         "it; they are in /%s. Merge that copy by hand, and let jobs that share a database "
+                         "use :shared",
                          check->volume, path, copy);
         else
             cli_warn("%s: another writer has saved /%s later; this run's version is /%s", check->volume, path,

@@ -1,21 +1,19 @@
 #include "tools/cli/run/replaced.h"
 
 #include "platform/process/quote.h"
-#include "replica/path_set.h"
 #include "tools/cli/mount/last_explicit.h"
 #include "tools/cli/output/format.h"
+#include "tools/cli/view.h"
 
+#include <stdio.h>
 #include <string.h>
-
-#define COMMITS_MAX 100 /* of the volume's log. Other jobs may have committed since the failure. */
-#define CHANGES_MAX 100 /* of each commit, because each replaced file costs a request */
-#define NAMED_MAX   8   /* files, which the user has to read */
 
 struct search {
     struct cli *cli;
     const struct mount_words *words;
     const struct remora_view *view;
-    struct replica_path_set named;
+    uint64_t began_ms;
+    size_t named_n;
 };
 
 static void introduce(const struct search *search)
@@ -24,82 +22,74 @@ static void introduce(const struct search *search)
             search->words->volume);
 }
 
-/* The log does not name the view of a commit. But a view shows its own changes without a stamp until it reloads,
+/* The history does not name the view of a version. But a view shows its own changes without a stamp until it reloads,
  * and those of other runs only afterwards. The stamp of a version ends with the id of its commit. */
-static bool is_own_change(const struct search *search, const char *path, const char *commit)
+static bool is_of_run(const struct search *search, const char *path, const struct cli_value *version)
 {
-    const char *sub = search->words->sub;
-    const size_t sub_n = strlen(sub);
     struct cli_value *entry = NULL;
 
-    if (sub_n > 0 && (strncmp(path, sub, sub_n) != 0 || path[sub_n] != '/'))
+    if (cli_value_number(version, "time_ms") < search->began_ms || cli_value_bool(version, "deleted"))
         return false;
 
-    const struct field *params = FIELDS(field_id("view", search->view->id), field_text("path", path + sub_n));
+    const struct field *params = FIELDS(field_id("view", search->view->id), field_text("path", path));
     if (cli_call_bare(search->cli->remora, "fs.stat", params, -1, &entry) != 0)
         return false;
 
     const char *stamp = cli_value_text(entry, "stamp");
-    const bool is_own = stamp[strspn(stamp, "0")] == '\0' || strstr(stamp, commit) != NULL;
+    const bool is_shown =
+        stamp[strspn(stamp, "0")] == '\0' || strstr(stamp, cli_value_text(version, "commit")) != NULL;
+    const bool has_same_size = cli_value_number(entry, "size") == cli_value_number(version, "size");
     cli_value_destroy(&entry);
-    return is_own;
+    return is_shown && has_same_size;
 }
 
-/* Names the files that the commit has replaced, and that the run has not changed since. `previous` is the id of the
- * commit before it. */
-static void name_files(struct search *search, const struct cli_value *commit, const char *previous)
+/* A shared mount commits an empty file for a shell's `>`, which is no version to return to. */
+static bool is_worth_restoring(const struct cli_value *version)
 {
-    const char *volume = search->words->volume;
-    struct cli_value *page = NULL;
-
-    (void)cli_call_bare(search->cli->remora, "volume.changes",
-                        FIELDS(field_text("name", volume), field_uint("seq", cli_value_number(commit, "seq")),
-                               field_uint("limit", CHANGES_MAX)),
-                        -1, &page);
-
-    CLI_EACH (change, page, "changes") {
-        const char *path = cli_value_text(change, "path");
-        const bool is_replaced_file = cli_value_bool(change, "replaced") &&
-                                      !cli_value_bool(change, "deleted") &&
-                                      strcmp(cli_value_label(change, "kind"), "file") == 0;
-        const struct replica_path name = {path, strlen(path)};
-        if (!is_replaced_file || search->named.n == NAMED_MAX ||
-            replica_path_set_covers(&search->named, search->named.n, name))
-            continue;
-        if (!is_own_change(search, path, cli_value_text(commit, "commit")) ||
-            replica_path_set_add(&search->named, name) != 0)
-            continue;
-
-        if (search->named.n == 1)
-            introduce(search);
-        cli_say(search->cli, "  `remora restore %s@%s /%s`", volume, previous, node_quote_path(path).text);
-    }
-    cli_value_destroy(&page);
+    return !cli_value_bool(version, "lost") && !cli_value_bool(version, "deleted") &&
+           cli_value_number(version, "size") > 0;
 }
 
-/* The newest files come first. */
-static void name_replaced(struct search *search, uint64_t began_ms)
+/* `path` is as the view shows it. Nothing is printed if another writer has replaced the file since. */
+static void name_file(struct search *search, const char *path)
 {
-    struct cli_value *node = NULL, *log = NULL;
-    const struct cli_value *later =
-        NULL; /* a commit of this node during the run, whose predecessor comes next */
+    const char *volume = search->words->volume, *sub = search->words->sub;
+    char whole[2 * REPLICA_PATH_MAX + 2];
+    const struct cli_value *current = NULL;
+    struct cli_value *history = NULL;
 
-    (void)cli_call_bare(search->cli->remora, "node.info", NULL, -1, &node);
-    (void)cli_call_bare(search->cli->remora, "volume.log",
-                        FIELDS(field_text("name", search->words->volume), field_bool("local", true),
-                               field_uint("limit", COMMITS_MAX)),
-                        -1, &log);
+    snprintf(whole, sizeof whole, "%s%s%s", sub, sub[0] == '\0' ? "" : "/", path);
+    (void)cli_call_bare(
+        search->cli->remora, "volume.history",
+        FIELDS(field_text("name", volume), field_text("path", whole), field_bool("local", true)), -1,
+        &history);
 
-    CLI_EACH (commit, log, "commits") {
-        if (later != NULL && search->named.n < NAMED_MAX)
-            name_files(search, later, cli_value_text(commit, "commit"));
-
-        const bool is_of_node = strcmp(cli_value_text(commit, "node"), cli_value_text(node, "name")) == 0;
-        later = is_of_node && cli_value_number(commit, "time_ms") >= began_ms ? commit : NULL;
+    CLI_EACH (version, history, "versions") {
+        if (current == NULL) {
+            if (!is_of_run(search, path, version))
+                break;
+            current = version;
+        } else if (is_worth_restoring(version)) {
+            if (search->named_n++ == 0)
+                introduce(search);
+            cli_say(search->cli, "  `remora restore %s@%s /%s` (%s instead of %s)", volume,
+                    cli_value_text(version, "commit"), node_quote_path(whole).text,
+                    CLI_SIZE(cli_value_number(version, "size")), CLI_SIZE(cli_value_number(current, "size")));
+            break;
+        }
     }
+    cli_value_destroy(&history);
+}
 
-    cli_value_destroy(&log);
-    cli_value_destroy(&node);
+static void name_overwritten(void *context, const struct cli_value *view)
+{
+    struct search *search = context;
+    const struct replica_id id = cli_value_id(view, "view");
+    if (memcmp(id.bytes, search->view->id, sizeof id.bytes) != 0)
+        return;
+
+    CLI_EACH (path, view, "overwritten")
+        name_file(search, cli_value_text(path, NULL));
 }
 
 /* A checkpoint of several files is consistent only at the job's own commit. One from before the run would undo all of
@@ -115,25 +105,23 @@ static bool find_own_commit(const struct search *search, uint64_t began_ms, stru
 void replaced_suggest_restore(struct cli *cli, const struct mount_words *words,
                               const struct remora_view *view, uint64_t began_ms)
 {
-    struct search search = {.cli = cli, .words = words, .view = view};
+    struct search search = {.cli = cli, .words = words, .view = view, .began_ms = began_ms};
     struct cli_last_explicit last = {.later_n = 0};
     const char *volume = words->volume;
 
     if (cli->quiet)
         return;
-    name_replaced(&search, began_ms);
+    (void)cli_view_each(cli, &(struct cli_view_query){0}, name_overwritten, &search);
 
     if (find_own_commit(&search, began_ms, &last)) {
-        if (search.named.n == 0)
+        if (search.named_n == 0)
             introduce(&search);
         cli_say(cli, "  `remora restore %s@%s PATH` returns PATH to the last explicit commit (%s)", volume,
                 last.commit, CLI_TIME(last.time_ms));
-    } else if (search.named.n > 0) {
+    } else if (search.named_n > 0) {
         cli_say(cli,
                 "  `remora log %s PATH` lists all versions of a file, and `remora restore %s@COMMIT PATH` "
-                "restores one",
+                "restores one; go further back if an earlier run has failed too",
                 volume, volume);
     }
-
-    replica_path_set_close(&search.named);
 }

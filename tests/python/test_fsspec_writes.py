@@ -46,13 +46,36 @@ def test_entries_move_up_into_a_directory_that_moves_too(fs, volume, v):
     assert committed(volume) == {"top/b/c/inner": b"inner", "top/c/outer": b"outer"}
 
 
-def test_a_move_between_volumes_survives_a_failed_transaction(fs, volume, v):
-    other = remora.Volume.from_name("moved-to", create_if_missing=True)
-    fs.pipe(f"{v}/f", b"f")
+@pytest.mark.parametrize("crosses", [False, True], ids=["one-volume", "two-volumes"])
+def test_a_move_belongs_to_its_transaction(fs, volume, v, crosses):
+    other = remora.Volume.from_name(f"{v}-2", create_if_missing=True)
+    backup = f"{other.name if crosses else v}/k.old"
+    fs.pipe(f"{v}/k", b"old")
+
+    def replace():
+        fs.mv(f"{v}/k", backup)
+        fs.pipe_file(f"{v}/k", b"new", mode="create")
+
     with pytest.raises(ZeroDivisionError), fs.transaction:
-        fs.mv(f"{v}/f", "moved-to/f")
+        replace()
         raise ZeroDivisionError
-    assert (committed(volume), committed(other)) == ({}, {"f": b"f"})
+    assert (committed(volume), committed(other)) == ({"k": b"old"}, {})
+
+    with fs.transaction:
+        replace()
+    assert (fs.cat_file(f"{v}/k"), fs.cat_file(backup)) == (b"new", b"old")
+
+
+def test_a_move_between_volumes_keeps_the_original_if_the_target_cannot_commit(fs, volume, v):
+    other = remora.Volume.from_name(f"{v}-2", create_if_missing=True)
+    fs.pipe({f"{v}/removed": b"1", f"{v}/moved": b"2"})
+    with pytest.raises(FileExistsError), fs.transaction:
+        fs.rm(f"{v}/removed")
+        fs.mv(f"{v}/moved", f"{other.name}/moved")
+        fs.pipe_file(f"{other.name}/lock", b"ours", mode="create")
+        other.open("lock", "w").close()
+        other.commit()
+    assert committed(volume) == {"removed": b"1", "moved": b"2"}
 
 
 def test_sources_in_several_volumes_arrive_inside_the_target(fs, v, tmp_path):
@@ -232,13 +255,17 @@ def test_a_transaction_replaces_a_data_set_or_keeps_it(fs, volume, v, replace):
     assert len(volume.log()) == len(before) + 1
 
 
-def test_a_move_between_volumes_does_not_commit_the_removals_of_a_transaction(fs, volume, v):
+def test_two_volumes_exchange_files_only_outside_a_transaction(fs, volume, v):
     other = remora.Volume.from_name(f"{v}-2", create_if_missing=True)
-    fs.pipe({f"{v}/removed": b"1", f"{v}/moved": b"2"})
-    with pytest.raises(remora.Invalid, match="another volume"), fs.transaction:
-        fs.rm(f"{v}/removed")
-        fs.mv(f"{v}/moved", f"{other.name}/moved")
-    assert (committed(volume), committed(other)) == ({"removed": b"1", "moved": b"2"}, {})
+    fs.pipe({f"{v}/a": b"a", f"{other.name}/b": b"b"})
+    sources, targets = [f"{v}/a", f"{other.name}/b"], [f"{other.name}/a", f"{v}/b"]
+
+    with pytest.raises(remora.Invalid, match="both from and to"), fs.transaction:
+        fs.mv(sources, targets)
+    assert (committed(volume), committed(other)) == ({"a": b"a"}, {"b": b"b"})
+
+    fs.mv(sources, targets)
+    assert (committed(volume), committed(other)) == ({"b": b"b"}, {"a": b"a"})
 
 
 def test_files_are_published_after_a_commit_has_failed(fs, volume, v):
@@ -250,11 +277,11 @@ def test_files_are_published_after_a_commit_has_failed(fs, volume, v):
     assert committed(volume) == {"later": b"2"}
 
 
-def test_a_concurrent_append_is_reported(fs, v, caplog):
-    fs.pipe(f"{v}/log", b"0")
+def test_a_concurrent_append_of_binary_data_is_reported(fs, v, caplog):
+    fs.pipe(f"{v}/log", b"\x000")
     with fs.open(f"{v}/log", "ab") as one, fs.open(f"{v}/log", "ab") as other:
-        one.write(b"1")
-        other.write(b"2")
+        one.write(b"\x001")
+        other.write(b"\x002")
     assert f"remora://{v}/log was changed by another writer" in caplog.text
 
 

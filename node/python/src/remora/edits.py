@@ -51,6 +51,8 @@ class Edits:
         self.exclusive: set[Place] = set()  # The files that no other writer may have created by the time of the commit.
         self.sources: set[Place] = set()  # What has been copied, moved or removed, without symbolic links.
         self._targets = Targets()
+        self._crossings: set[tuple[str, str]] = set()  # The source and target volumes of the moves between volumes.
+        self._is_part = False  # of a transaction, which alone may commit the views
 
     def view(self, volume: str) -> View:
         if not volume:
@@ -60,13 +62,16 @@ class Edits:
     def for_one_call(self) -> Edits:
         """Returns edits of the same views. Only the sources and targets of one call may collide."""
         call = Edits(self.socket)
-        call._views = self._views
+        call._views, call._crossings = self._views, self._crossings
+        call._is_part = True
         return call
 
     def commit(self, only: str | None = None) -> None:
         """`only` selects one volume."""
-        for volume, view in self._views.items():
-            if view.has_drafts and only in (None, volume):
+        # The copies of a move between volumes must be durable before their originals are removed.
+        losing = {source for source, _ in self._crossings}
+        for volume in sorted(self._views, key=losing.__contains__):
+            if self._views[volume].has_drafts and only in (None, volume):
                 warn_of_lost(volume, self._commit_view(volume))
 
     def _commit_view(self, volume: str) -> dict[str, Any]:
@@ -197,13 +202,21 @@ class Edits:
                 else:
                     moves.append(_Move(source, target, renames, entry["kind"] == "directory"))
         _check_moves(moves)
+
+        crossings = {(move.source.volume, move.target.volume) for move in moves if move.source.volume != move.target.volume}
+        is_exchange = _is_exchange(self._crossings | crossings)
+        if not is_exchange:
+            self._crossings |= crossings
+        elif self._is_part:
+            raise Invalid("a transaction cannot move files both from and to a volume; move some of them afterwards")
+
         for move in moves:
             if move.renames:
                 self.rename(move.source, move.target)
             else:
                 self.copy(move.source, move.target, follow=False)
-        if any(move.source.volume != move.target.volume for move in moves):
-            self.commit()  # The copies must be durable before any original is removed.
+        if is_exchange:
+            self.commit()  # No order of the volumes would put all copies before the removals.
         targets = {move.target for move in moves}
         for move in sorted(moves, reverse=True):
             if not move.renames and move.source.path and move.source not in targets:
@@ -222,6 +235,11 @@ class _Move(NamedTuple):
     target: Place
     renames: bool  # Otherwise the source is copied and then removed.
     is_directory: bool
+
+
+def _is_exchange(crossings: set[tuple[str, str]]) -> bool:
+    """Whether a volume both loses and receives files."""
+    return not {source for source, _ in crossings}.isdisjoint(target for _, target in crossings)
 
 
 def _check_moves(moves: list[_Move]) -> None:

@@ -6,10 +6,10 @@ fsspec+remora://VOLUME/PATH.
 remora://s3://BUCKET/KEY and remora://hf://OWNER/NAME/PATH read through the volume that has this origin.
 
 fsspec has no commit call. Each written file is therefore committed when it is closed, and mkdir, rm, mv and cp commit
-before they return. The files that a `with fs.transaction:` block writes or removes are committed at its end, with one
-commit per volume, and not at all if the block raises.
+before they return. The files that a `with fs.transaction:` block writes, moves or removes are committed at its end, with
+one commit per volume, and not at all if the block raises.
 
-A removal *joins* its volume to the transaction. A program that replaces a directory goes on to test, list and create it,
+A removal or move *joins* its volume to the transaction. A program that replaces a directory goes on to test, list and create it,
 so all later calls in that volume use the transaction's view.
 """
 
@@ -157,12 +157,12 @@ def _align(sources: Any, targets: Any, normalize: Callable[[str], str]) -> tuple
     return sources, targets
 
 
-def _resolve(edits: Edits, place: Place, follow: bool) -> Place:
+def _resolve(edits: Edits, place: Place) -> Place:
     """Follows the symbolic links in a path, up to its first pattern."""
     names = place.path.split("/")
     fixed = list(itertools.takewhile(lambda name: not has_magic(name), names))
     try:
-        found, _ = edits.locate(Place(place.volume, "/".join(fixed)), follow or fixed != names)
+        found, _ = edits.locate(Place(place.volume, "/".join(fixed)), follow=True)
     except OSError:  # The edit reports it.
         return place
     return Place(place.volume, posixpath.join(found.path, *names[len(fixed) :]))
@@ -492,12 +492,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         return pairing.pairs
 
     @contextlib.contextmanager
-    def _transferring(self, named: Collection[Place], targets: Any, action: str, follow: bool = False) -> Iterator[Edits]:
-        """The edits of a copy or a move. Warns if its sources would have included a file of the open transaction."""
+    def _copying(self, named: Collection[Place], targets: Any, action: str) -> Iterator[Edits]:
+        """The edits of a copy. Warns if its sources would have included a file of the open transaction."""
         places = [*named, *map(self._place, _as_list(targets))]
         files = self.transaction.publication.places() if self._intrans and not self._has_joined(places) else []
         with self._edits(places) as edits:
-            patterns = [_resolve(edits, place, follow) for place in named] if files else []
+            patterns = [_resolve(edits, place) for place in named] if files else []
             try:
                 yield edits
             finally:
@@ -509,7 +509,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                         break
 
     def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
-        with self._transferring([self._place(path1)], path2, "cp_file", follow=True) as edits:
+        with self._copying([self._place(path1)], path2, "cp_file") as edits:
             edits.copy(self._place(path1), self._place(path2), follow=True)
 
     def copy(
@@ -525,7 +525,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         path1, path2 = _as_text(path1), _as_text(path2)
         named = {self._place(path) for path in _as_list(path1)}
         links: set[Place] = set()
-        with self._transferring(named, path2, "copy", follow=True) as edits:
+        with self._copying(named, path2, "copy") as edits:
             for source, target in self._pair(path1, path2, recursive, maxdepth):
                 follow = source in named or not recursive
                 try:
@@ -541,6 +541,17 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         path1, path2 = _as_text(path1), _as_text(path2)
         if self._intrans and self._move_in_transaction(path1, path2, maxdepth):
             return
+
+        listed = {self._place(path) for path in _as_list(path1)}
+        with self._edits([*listed, *map(self._place, _as_list(path2))], removes=True) as edits:
+            pairs, whole = self._pair_moves(path1, path2, recursive, maxdepth)
+            for source, _ in pairs if self._intrans else ():
+                if self.transaction.publication.files_at(source):
+                    raise Invalid(f"the transaction has written {source}; move it alone, and within its volume")
+            edits.move(pairs, listed, whole)
+
+    def _pair_moves(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> tuple[list[tuple[Place, Place]], bool]:
+        """Returns the sources with their targets, and whether a directory can be renamed with all its entries."""
         if isinstance(path1, list) and isinstance(path2, list):
             if len(path1) != len(path2):
                 raise Invalid(f"cannot move {len(path1)} sources to {len(path2)} targets; pass lists of equal length")
@@ -552,15 +563,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             pairs = self._pair(path1, path2, recursive, maxdepth)
         else:
             pairs, recursive = self._pair_move(path1, path2, maxdepth, listed=False), True
-        for source, target in pairs if self._intrans else ():
-            if source.volume != target.volume and self._has_joined([source, target]):
-                # Such a move commits its copies before it removes the originals, and would commit the transaction too.
-                raise Invalid(f"cannot move {source} to another volume after a removal in a transaction; move it afterwards")
-            if self.transaction.publication.files_at(source):
-                raise Invalid(f"the transaction has written {source}; move it alone, and within its volume")
-        listed = {self._place(path) for path in _as_list(path1)}
-        with self._transferring(listed, path2, "mv") as edits:
-            edits.move(pairs, listed, whole=isinstance(path1, str) and recursive and maxdepth is None)
+        return pairs, isinstance(path1, str) and recursive and maxdepth is None
 
     def _move_in_transaction(self, path1: Any, path2: Any, maxdepth: int | None) -> bool:
         """Moves a path that the transaction has written. The latest commit has an older version of it, or none."""

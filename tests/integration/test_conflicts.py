@@ -87,6 +87,75 @@ class Conflicts(TwoMounts):
         self.assertEqual({read(f"{top}/{name}") for name in ("linked", "moved", "renamed/file")}, {b"step 100" * 99})
         self.assertEqual(os.stat(f"{top}/chmod").st_mode & 0o777, 0o600)
 
+    def test_a_rename_away_and_back_reverts_no_data(self):
+        names = "small", "large", "sub/file", "many/0"
+        old = {name: b"step 100" * (1 if name == "small" else 999) for name in names}
+
+        def prepare(top):
+            for turn in "at-once", "in-steps":
+                os.makedirs(f"{top}/{turn}/sub")
+                os.makedirs(f"{top}/{turn}/many")
+                for i in range(1200):  # So large a directory moves as a whole.
+                    write(f"{top}/{turn}/many/{i}", b"")
+                for name in names:
+                    write(f"{top}/{turn}/{name}", old[name])
+
+        self.begin(prepare)
+        paths = [f"{turn}/{name}" for turn in ("at-once", "in-steps") for name in names]
+        for path in paths:
+            write(f"{self.a}/{path}", b"step 9000")
+        self.commit(self.first)
+
+        for turn in "at-once", "in-steps":
+            for before, after in ("", ".away"), (".away", ""):
+                for name in "small", "large", "sub", "many":
+                    os.rename(f"{self.b}/{turn}/{name}{before}", f"{self.b}/{turn}/{name}{after}")
+                if turn == "in-steps":
+                    self.commit(self.second)
+
+        top = self.published() + "/d"
+        self.assertEqual([path for path in paths if read(f"{top}/{path}") != b"step 9000"], [])
+        self.assertEqual(glob.glob(f"{top}/*/*.away"), [])
+        self.assertEqual(len(os.listdir(f"{top}/in-steps/many")), 1200)
+
+    def test_a_new_empty_file_erases_nothing_unless_it_was_truncated(self):
+        self.begin(lambda top: None)
+        for name in "touched", "locked", "appended", "truncated":
+            write(f"{self.a}/{name}", b"result\n")
+        insert(f"{self.a}/db", "first")
+        self.commit(self.first)
+        write(f"{self.a}/committed-later", b"result\n")
+
+        subprocess.run("touch touched committed-later marker; flock locked true; : >>appended; : >truncated", shell=True, cwd=self.b, check=True)
+        with contextlib.closing(sqlite3.connect(f"{self.b}/db")) as database:
+            database.execute("select * from sqlite_master")
+        self.commit(self.second, self.first)
+
+        top = self.published()
+        self.assertEqual(rows(f"{top}/d/db"), ["first"])
+        self.assertEqual([read(f"{top}/d/{name}") for name in ("touched", "locked", "appended", "committed-later", "truncated", "marker")],
+                         [b"result\n"] * 4 + [b""] * 2)
+        self.assertEqual(os.listdir(top), ["d"])
+
+    def test_lines_merge_in_a_log_that_was_created_before_it_was_opened(self):
+        self.begin(lambda top: None)
+        for node, top in (self.first, self.a), (self.second, self.b):
+            subprocess.run(f"touch touched; echo {node.name} >>touched; flock locked sh -c 'echo {node.name} >>locked'", shell=True, cwd=top, check=True)
+            self.commit(node)
+
+        top = self.published()
+        self.assertEqual([read(f"{top}/d/{name}") for name in ("touched", "locked")], [b"first\nsecond\n"] * 2)
+
+    def test_the_second_creator_of_a_database_in_the_root_leaves_the_first_one_its_rows(self):
+        self.begin(lambda top: None)
+        insert(f"{self.a}/../db", "first")
+        self.commit(self.first)
+        insert(f"{self.b}/../db", "second")  # SQLite syncs the directory while the database is empty.
+        self.commit(self.second)
+
+        top = self.published()
+        self.assertEqual([rows(path) for path in [f"{top}/db", *glob.glob(f"{top}/lost+found-*/db")]], [["first"], ["second"]])
+
     def test_the_time_of_a_save_is_that_of_its_last_write(self):
         names = "touched", "linked", "dated"
         self.begin(lambda top: [write(f"{top}/{name}", b"old") for name in names])

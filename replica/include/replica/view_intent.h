@@ -13,7 +13,10 @@
 /* The file has been truncated to zero, so it is a new write, which depends on no earlier version. */
 int replica_view_intent_note_save(struct replica_view *view, struct replica_path path,
                                   struct replica_kv_batch *log);
-/* The file has just been created, or has got a draft, for a descriptor with O_APPEND. */
+/* The file has just been created without O_TRUNC and O_EXCL, as by `touch`. */
+int replica_view_intent_note_create(struct replica_view *view, struct replica_path path,
+                                    struct replica_kv_batch *log);
+/* A descriptor with O_APPEND has just created the file, has given it a draft, or is about to write its first byte. */
 int replica_view_intent_note_append(struct replica_view *view, struct replica_path path, bool is_created,
                                     struct replica_kv_batch *log);
 

@@ -64,7 +64,7 @@ static void code_intent(struct replica_codec *c, struct entry_intent *intent)
     if (!replica_codec_has_more(c, entry_intent_is_set(intent)))
         return;
 
-    replica_codec_uint(c, &intent->kind, ENTRY_APPEND);
+    replica_codec_uint(c, &intent->kind, ENTRY_MOVE);
     replica_codec_uint(c, &intent->written_ms, UINT64_MAX);
     replica_codec_bool(c, &intent->is_own);
     replica_codec_bool(c, &intent->follows_commit);

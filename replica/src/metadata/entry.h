@@ -11,6 +11,8 @@ struct entry_intent {
         ENTRY_SAVE,   /* The entry, or the removal, replaces whatever was there. */
         ENTRY_EDIT,   /* It changes what was there. A tombstone stands for a rename. */
         ENTRY_APPEND, /* The same through a descriptor with O_APPEND */
+        ENTRY_CREATE, /* A save, unless the new file stays empty: its open would have kept an existing one. */
+        ENTRY_MOVE,   /* A save, unless the rename has brought back what was there before. */
     } kind;
     uint64_t written_ms; /* the wall clock at the last write; 0: unknown */
     bool is_own;         /* This view has saved the file, perhaps in an earlier commit. */

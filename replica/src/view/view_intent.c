@@ -8,9 +8,6 @@
 
 #include <assert.h>
 
-/* The time of a write that is older than any other. */
-#define LONG_AGO_MS 1
-
 /* A rename puts a tombstone with the entry that has moved, or stages it. A directory's tombstone always has an entry, but
  * no data that could be lost. */
 static bool is_moved_away(const struct replica_view *view, const struct view_intent_change *change,
@@ -35,6 +32,16 @@ static bool is_edit(const struct replica_view *view, const struct view_intent_ch
            record->entry.kind == REPLICA_KIND_LINK;
 }
 
+/* A draft is this view's own write, wherever it goes. */
+static bool may_return(const struct view_intent_change *change, const struct view_record *record)
+{
+    const struct replica_entry *entry = &record->entry;
+
+    if (!change->is_arrival || change->name->target != REPLICA_TARGET_PATH || record->tombstone)
+        return false;
+    return entry->kind != REPLICA_KIND_FILE || entry->blob.kind != REPLICA_BLOB_DRAFT;
+}
+
 void view_intent_set(struct replica_view *view, const struct view_intent_change *change,
                      struct view_record *record)
 {
@@ -50,9 +57,11 @@ void view_intent_set(struct replica_view *view, const struct view_intent_change 
 
     /* The first hard link moves a file's data into a new object, and writes none. */
     if (change->is_arrival && change->name->target == REPLICA_TARGET_OBJECT) {
-        intent->written_ms = LONG_AGO_MS;
+        intent->written_ms = VIEW_LONG_AGO_MS;
         intent->is_own = beneath != NULL && beneath->trace.intent.is_own;
     }
+    if (may_return(change, record))
+        intent->kind = ENTRY_MOVE;
     if (!is_edit(view, change, record))
         return;
 
@@ -137,6 +146,19 @@ int replica_view_intent_note_save(struct replica_view *view, struct replica_path
     return note_file(view, path, note_save, log);
 }
 
+static void note_create(const struct replica_view *view, struct view_record *record)
+{
+    (void)view;
+    if (is_new(record))
+        record->trace.intent.kind = ENTRY_CREATE;
+}
+
+int replica_view_intent_note_create(struct replica_view *view, struct replica_path path,
+                                    struct replica_kv_batch *log)
+{
+    return note_file(view, path, note_create, log);
+}
+
 /* A program may create its log before it opens it. */
 static void note_append(const struct replica_view *view, struct view_record *record)
 {
@@ -147,7 +169,7 @@ static void note_append(const struct replica_view *view, struct view_record *rec
         record->trace.intent.kind = ENTRY_APPEND;
 }
 
-static void note_created(const struct replica_view *view, struct view_record *record)
+static void note_new_log(const struct replica_view *view, struct view_record *record)
 {
     (void)view;
     record->trace.is_appended = true;
@@ -158,7 +180,7 @@ static void note_created(const struct replica_view *view, struct view_record *re
 int replica_view_intent_note_append(struct replica_view *view, struct replica_path path, bool is_created,
                                     struct replica_kv_batch *log)
 {
-    return note_file(view, path, is_created ? note_created : note_append, log);
+    return note_file(view, path, is_created ? note_new_log : note_append, log);
 }
 
 /* Commits */
@@ -167,7 +189,7 @@ int replica_view_intent_note_append(struct replica_view *view, struct replica_pa
 static struct entry_intent intent_of_graft(const struct replica_view *view, struct replica_path path,
                                            bool is_removed)
 {
-    struct entry_intent intent = {.kind = ENTRY_SAVE, .follows_commit = true};
+    struct entry_intent intent = {.kind = is_removed ? ENTRY_SAVE : ENTRY_MOVE, .follows_commit = true};
 
     for (size_t i = 0; i < view->grafts_n && is_removed; i++) {
         const struct view_graft *graft = view->grafts[i];
@@ -188,10 +210,14 @@ static bool follows_thawed(const struct replica_view *view, const struct view_re
     return record->base_generation >= view->frozen.low && record->base_generation < record->generation;
 }
 
-static void add_older(struct entry_intent *intent, const struct entry_intent *older, bool is_written)
+static void add_older(struct entry_intent *intent, const struct view_record *record, bool is_written)
 {
+    const struct entry_intent *older = &record->trace.intent;
+
     intent->follows_commit = older->follows_commit;
-    if (intent->kind == ENTRY_SAVE || older->kind == ENTRY_EDIT)
+    if ((intent->kind != ENTRY_EDIT && intent->kind != ENTRY_APPEND) || older->kind == ENTRY_EDIT)
+        return;
+    if (intent->kind == ENTRY_APPEND && older->kind == ENTRY_CREATE && record->entry.size == 0)
         return;
 
     intent->kind = older->kind;
@@ -230,13 +256,13 @@ int view_intent_of_commit(struct replica_view *view, const struct replica_target
     while (rv == 0 && !older.derived && follows_thawed(view, &older)) {
         rv = view_record_find_at(view, name, older.base_generation, &older);
         if (rv == 0)
-            add_older(ret_intent, &older.trace.intent,
+            add_older(ret_intent, &older,
                       !record.tombstone && !map_apply_keeps_bytes(&record.entry, &older.entry));
     }
 
     if (rv == 0 && !record.derived && !record.tombstone && record.entry.kind == REPLICA_KIND_LINK)
         rv = add_writes_of_object(view, &record.entry.object, ret_intent);
-    if (REPLICA_MUTANT(CONFLICT_ALL_ARE_SAVES))
+    if ((ret_intent->kind == ENTRY_CREATE && record.entry.size > 0) || REPLICA_MUTANT(CONFLICT_ALL_ARE_SAVES))
         ret_intent->kind = ENTRY_SAVE;
 
     view_record_close(&older);

@@ -5,6 +5,9 @@
 #include "replica/view_intent.h"
 #include "view/view.h"
 
+/* The time of a write that is older than any other. */
+#define VIEW_LONG_AGO_MS 1
+
 /* A record that is about to be written. All pointers are borrowed. */
 struct view_intent_change {
     const struct replica_target_name *name;

@@ -241,7 +241,7 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
 
     /* A change that writes no data must not make the earlier save of a third writer lose. */
     uint64_t written_ms = sides->intent.written_ms;
-    if (!ruling.writes_data && !sides->theirs.tombstone)
+    if (!ruling.writes_data && !replica_stamp_is_zero(&sides->theirs.stamp))
         written_ms = sides->theirs.written_ms;
     else if (ruling.verdict == VIEW_FOLLOWS || ruling.verdict == VIEW_JOINS)
         written_ms = replica_max(written_ms, sides->theirs.written_ms);

@@ -36,8 +36,8 @@ struct replica_reconciliation {
 
 /* The versions of one target. A version that does not exist is a tombstone. */
 struct view_sides {
-    struct replica_op op; /* ours */
-    struct entry_intent intent;
+    struct replica_op op;          /* ours */
+    struct entry_intent intent;    /* view_sides_find leaves only saves, edits and appends. */
     struct replica_version seen;   /* what the view showed before its change; of kind 0 if that has expired */
     struct replica_version theirs; /* what the volume has */
     bool is_diverged; /* The base is a commit of this view, but `seen` is not what that has published. */

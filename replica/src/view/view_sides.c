@@ -6,6 +6,7 @@
 #include "replica/merkle.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "view/view_intent.h"
 
 #include <assert.h>
 
@@ -188,6 +189,78 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
     return rv == REPLICA_E_NOTFOUND ? find_in_history(reconciliation, op, &sides->seen) : rv;
 }
 
+/* Changes that may have written nothing. If so, they become edits of a version that the view counts as having seen. */
+
+/* An empty file is what the program would have opened, had it seen theirs. */
+static void resolve_creation(struct view_sides *sides)
+{
+    sides->intent.kind = ENTRY_SAVE;
+    if (sides->op.tombstone || !sides->seen.tombstone)
+        return;
+
+    if (!sides->theirs.tombstone) {
+        sides->intent.kind = ENTRY_EDIT;
+        sides->seen.tombstone = false;
+        sides->seen.entry = sides->op.entry;
+    } else if (replica_stamp_is_zero(&sides->theirs.stamp)) {
+        /* Their file may be yet to be committed. */
+        sides->intent.written_ms = VIEW_LONG_AGO_MS;
+    }
+}
+
+/* What the view showed before an earlier commit of its own took it away. Errors: NOTFOUND. */
+static int find_departed(struct replica_view *view, const struct replica_op *op,
+                         struct replica_version *ret_departed)
+{
+    const struct replica_target_name name = view_name_of_op(op);
+    struct view_record removal = {0};
+    struct replica_view past;
+    bool is_overlaid;
+
+    int rv = view_record_find_at(view, &name, view->frozen.low - 1, &removal);
+    if (rv == 0 && (!removal.tombstone || removal.generation <= view->generations.floor))
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0) {
+        view_lookup_past(view, removal.generation - 1, &past);
+        rv = view_record_merged(&past, &name, ret_departed, &is_overlaid);
+    }
+
+    view_record_close(&removal);
+    return rv;
+}
+
+/* A program that saves the same data again gives it another mtime. */
+static bool has_returned(const struct replica_entry *ours, const struct replica_version *before)
+{
+    return !before->tombstone && before->entry.mtime_ns == ours->mtime_ns &&
+           view_sides_have_same_data(ours, &before->entry);
+}
+
+static int resolve_move(struct replica_view *view, struct view_sides *sides)
+{
+    const struct replica_op *op = &sides->op;
+    struct replica_version departed = {0};
+
+    sides->intent.kind = ENTRY_SAVE;
+    if (op->tombstone || op->entry.kind == REPLICA_KIND_DIRECTORY)
+        return 0;
+    if (has_returned(&op->entry, &sides->seen))
+        sides->intent.kind = ENTRY_EDIT;
+    if (!sides->seen.tombstone || !sides->intent.follows_commit)
+        return 0;
+
+    const int rv = find_departed(view, op, &departed);
+    if (rv != 0 || !has_returned(&op->entry, &departed)) {
+        replica_version_close(&departed);
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    }
+
+    replica_version_close(&sides->seen);
+    sides->seen = departed;
+    sides->intent.kind = ENTRY_EDIT;
+    return 0;
+}
+
 /* Comparing them */
 
 static bool is_own_commit(const struct replica_view *view, const struct replica_stamp *stamp)
@@ -223,12 +296,16 @@ bool view_sides_is_behind(const struct replica_reconciliation *reconciliation)
 
 int view_sides_find(struct replica_reconciliation *reconciliation, struct view_sides *sides)
 {
-    const struct replica_view *view = reconciliation->step->view;
+    struct replica_view *view = reconciliation->step->view;
     const struct replica_target_name name = view_name_of_op(&sides->op);
 
     int rv = view_sides_read_theirs(reconciliation, &name, &sides->theirs);
     if (rv == 0)
         rv = find_seen(reconciliation, sides);
+    if (rv == 0 && sides->intent.kind == ENTRY_CREATE)
+        resolve_creation(sides);
+    if (rv == 0 && sides->intent.kind == ENTRY_MOVE)
+        rv = resolve_move(view, sides);
     if (rv != 0)
         return rv;
 

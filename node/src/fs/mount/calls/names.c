@@ -121,6 +121,8 @@ static int make(struct mount_edit *edit, struct replica_view *view, struct repli
         replica_view_removals_release(view, log); /* Nobody will write to it, so it is finished. */
     if (rv == 0 && (edit->info.flags & O_APPEND))
         rv = replica_view_intent_note_append(view, path, true /* is_created */, log);
+    else if (rv == 0 && edit->file != NULL && !(edit->info.flags & (O_TRUNC | O_EXCL)))
+        rv = replica_view_intent_note_create(view, path, log);
     if (rv == 0 && edit->file != NULL)
         node_file_named(edit->file, view);
     return rv;

@@ -34,6 +34,8 @@
 
 static int act(struct mount_change *change)
 {
+    if (change->begins_log)
+        return REPLICA_E_AGAIN;
     return change->mount->options.shared ? mount_shared_writes_act(change) : change->act(change);
 }
 
@@ -208,11 +210,15 @@ static int mark_present_draft(void *context, struct replica_view *view, struct r
     struct mount_change *change = context;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
+    const bool begins_log = change->begins_log;
 
+    change->begins_log = false;
     if (mount_lookup_locate(change->mount, change->inode, NULL, text, &path) != 0) {
         change->needs_mark = false;
         return 0;
     }
+    if (begins_log)
+        return replica_view_intent_note_append(view, path, false /* is_created */, log);
 
     const int rv = replica_view_intent_note_save(view, path, log);
     return rv != 0 ? rv : mark_draft(change, view, path, log);
@@ -238,7 +244,7 @@ static void request_mark(struct mount_change *change)
 static void on_begun(struct node_file_beginning *beginning, int code)
 {
     struct mount_change *change = beginning->context;
-    if (code == 0 && change->needs_mark && !is_carried(change)) {
+    if (code == 0 && (change->needs_mark || change->begins_log) && !is_carried(change)) {
         request_mark(change);
         return;
     }
@@ -325,6 +331,7 @@ void mount_draft_change(const struct mount_change *change)
         return;
     }
     now.file = now.inode->file;
+    now.begins_log = now.appends && now.offset == 0 && !now.mount->options.shared;
     if (is_refused(&now))
         code = REPLICA_E_IO;
     else if (now.file == NULL /* mount_handles_reopen */ || now.inode->standing == MOUNT_STALE)

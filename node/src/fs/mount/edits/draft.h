@@ -50,7 +50,8 @@ struct mount_change {
     struct mount_tracker tracker;
     int attempts, code;
     bool copied;
-    uint64_t began;                    /* of a writeback in a shared mount (shared_pages.h) … */
+    bool begins_log; /* It is the first append to an empty file, of which the view has yet to hear. */
+    uint64_t began;  /* of a writeback in a shared mount (shared_pages.h) … */
     struct node_file_fetching missing; /* … and the bytes that it needs of another version */
 };
 

@@ -53,7 +53,7 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
         const char *path = commit->lost[i];
         if (!is_known || i >= DETAILED_MAX ||
             !find_meeting(cli, state.volume, path, commit->commit, &meeting)) {
-            cli_warn("%s was written elsewhere at the same time; the version that lost is in the volume's "
+            cli_warn("%s was also written elsewhere; the version that lost is in the volume's "
                      "history: "
                      "`remora log VOL PATH`",
                      path);
@@ -61,11 +61,10 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
         }
         describe(meeting.won, commit->commit, won);
         describe(meeting.lost, commit->commit, lost);
-        cli_warn(
-            "%s was written elsewhere at the same time: %s has replaced %s; `remora restore %s %s%s --at "
-            "%s` restores that version",
-            path, won, lost, state.volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
-            cli_value_label(meeting.lost, "commit"));
+        cli_warn("%s was also written elsewhere: %s has replaced %s; `remora restore %s %s%s --at "
+                 "%s` restores that version",
+                 path, won, lost, state.volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
+                 cli_value_label(meeting.lost, "commit"));
     }
     cli_value_destroy(&meeting.history);
 }

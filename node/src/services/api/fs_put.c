@@ -612,6 +612,59 @@ static void name_slice(struct api_call *call)
     }
 }
 
+/* Directories' mtimes */
+
+static bool is_dated_directory(const struct putting *putting, const struct item *item)
+{
+    return item->entry.kind == REPLICA_KIND_DIRECTORY && item->entry.mtime_ns != putting->now_ns;
+}
+
+static bool has_dated_directory(const struct putting *putting)
+{
+    for (size_t i = 0; i < putting->n; i++)
+        if (is_dated_directory(putting, &putting->items[i]))
+            return true;
+    return false;
+}
+
+static int restore_mtime(struct replica_view *view, const struct item *item, struct replica_kv_batch *log)
+{
+    struct replica_version shown = {0};
+
+    int rv = replica_view_lookup(view, item->path, &shown);
+    const bool has_advanced = rv == 0 && shown.entry.kind == REPLICA_KIND_DIRECTORY &&
+                              replica_version_mtime_ns(&shown) != item->entry.mtime_ns;
+    replica_version_close(&shown);
+
+    /* A later item, or another call, may have replaced the directory or one of its parents. */
+    if (rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR)
+        rv = 0;
+    if (!has_advanced)
+        return rv;
+    return replica_view_put(view, item->path, &item->entry, log);
+}
+
+/* The items inside a directory have advanced its mtime, but the caller has asked for another one. */
+static int edit_restore_mtimes(void *state, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct putting *putting = state;
+    const size_t begun = putting->at;
+
+    assert(putting->first == putting->n);
+    for (; putting->at < putting->n; putting->at++) {
+        const struct item *item = &putting->items[putting->at];
+        if (!is_dated_directory(putting, item))
+            continue;
+        if (putting->at - begun >= EDIT_ENTRIES_MAX || must_wait(putting, begun, putting->at))
+            return REPLICA_E_AGAIN;
+
+        const int rv = restore_mtime(view, item, log);
+        if (rv != 0)
+            return rv;
+    }
+    return 0;
+}
+
 void api_fs_put(struct api_call *call)
 {
     struct putting *putting = api_call_state(call, sizeof *putting, free_putting);
@@ -626,6 +679,17 @@ void api_fs_put(struct api_call *call)
             API_AWAIT(call, api_task_call(call, read_slice));
             API_AWAIT(call, api_task_call(call, name_slice));
         } while (putting->first < putting->n);
+
+        if (has_dated_directory(putting)) {
+            putting->at = 0;
+            call->edit_durable = false; /* The last slice has synced the data. */
+            API_AWAIT(call, api_fs_run_edit(call, edit_restore_mtimes));
+            if (call->code != 0) {
+                fail_put(call, call->code, call->answer, call->answer_n);
+                return;
+            }
+        }
+
         node_uncommitted_expect(api_node(call->api), &putting->expected, 0);
         api_pack_uint(&call->result, "count", putting->n);
         api_call_reply(call);

@@ -91,7 +91,7 @@ target_link_options(test_node_transport_heartbeat PRIVATE LINKER:--wrap=node_now
 target_link_options(test_node_transport_names PRIVATE LINKER:--wrap=getaddrinfo LINKER:--wrap=freeaddrinfo)
 target_link_options(test_node_transport_hostile PRIVATE LINKER:--wrap=node_wall_ms)
 if(FUSE_FOUND)
-  target_compile_definitions(test_node_mount_state PRIVATE JOURNAL_1="${CMAKE_CURRENT_SOURCE_DIR}/unit/support/mount-journal-1.bin")
+  target_compile_definitions(test_node_mount_state PRIVATE PREVIOUS_JOURNAL="${CMAKE_CURRENT_SOURCE_DIR}/unit/support/mount-journal-0.7.bin")
   target_link_options(test_node_mount_draft PRIVATE LINKER:--wrap=node_file_begin)
 endif()
 

@@ -28,9 +28,9 @@ static struct node_mount *restore_file(const char *path)
 
 /* In a manual mount, a program has renamed d/a to d/f and locked its bytes 10 to 19. It has that file, an unlinked file
  * and d open. */
-static void a_journal_of_version_1_is_restored(void **state)
+static void a_previous_journal_is_restored(void **state)
 {
-    struct node_mount *mount = restore_file(JOURNAL_1);
+    struct node_mount *mount = restore_file(PREVIOUS_JOURNAL);
     const struct mount_inode *file = mount_inodes_find(&mount->inodes, (struct replica_path){"d/f", 3}),
                              *other;
     const struct mount_lock *lock;
@@ -73,7 +73,7 @@ static void the_saved_hashes_do_not_change(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_journal_of_version_1_is_restored),
+    const struct CMUnitTest tests[] = {cmocka_unit_test(a_previous_journal_is_restored),
                                        cmocka_unit_test(the_saved_hashes_do_not_change)};
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -219,9 +219,17 @@ static void the_bucket_keeps_the_snapshot_until_the_reload(void **state)
     test_bucket_end(&test);
 }
 
+/* A voter learns a leased file's path when its version expires. A mount takes up to two seconds to lease a replaced file, so
+ * the version must last longer than that, as it does on real nodes. */
+static void forget_after_the_lease(void *context, size_t node, struct gossip_peer_options *options)
+{
+    test_forget_soon(context, node, options);
+    options->replication.history_min_ms = options->replication.history_ms;
+}
+
 static void a_purge_erases_an_expired_file_of_a_snapshot_and_no_other(void **state)
 {
-    const struct world_options options = options_of(8, test_forget_soon);
+    const struct world_options options = options_of(8, forget_after_the_lease);
     struct test_three three;
     (void)state;
 

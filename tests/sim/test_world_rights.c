@@ -374,7 +374,7 @@ static const struct row ROWS[] = {
     {"views ask", GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS_ASK, make_views_ask, "xxxxxa"},
     {"views", GOSSIP_MODULE_REPLICATION, MESSAGE_VIEWS, make_views, "xttttt"},
     {"horizon ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_horizon_ask, "xaaaxa"},
-    {"free ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_free_ask, "xaaxxa"},
+    {"free ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_free_ask, "xttxxa"},
     {"history", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY, make_history, "xxxxxx"},
     {"break ask", GOSSIP_MODULE_REPLICATION, MESSAGE_HISTORY_ASK, make_break_ask, "xaaxxa"},
     {"lease", GOSSIP_MODULE_REPLICATION, MESSAGE_LEASE, make_lease, "xaaata"},

@@ -236,13 +236,17 @@ void replica_save_kill(struct replica_save *save, uint64_t now_ms)
 /* Its program will close the file as if it were complete. */
 void replica_save_refuse(struct replica_save *save, bool has_data, uint64_t now_ms)
 {
+    replica_save_tick(save, now_ms);
     if (save->state != REPLICA_SAVE_HELD)
         return;
 
-    replica_save_kill(save, now_ms);
+    /* A new file is torn too. Nobody has meant to end it here, as timeout(1) ends a recording. */
+    save->state = REPLICA_SAVE_ABANDONED;
+    save->is_torn = save->is_refused = true;
 
-    /* A program may try an allocation, and then do with less. */
-    save->is_refused = has_data;
+    /* A program may try an allocation, and then do with less, so any write resumes the save. */
+    if (!has_data)
+        save->end = 0;
 }
 
 bool replica_save_pass(struct replica_save *save)

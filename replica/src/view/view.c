@@ -362,6 +362,7 @@ int replica_view_close(struct replica_view *view, size_t max, struct replica_kv_
     view_mount_forget(view, log);
     view_group_forget(view, log);
     view_abandoned_clear(view, log);
+    view_refused_forget(view, log);
     view_removals_forget(view, log);
     view_forgotten_clear(view, log);
     replica_view_leftover_clear(view, log);

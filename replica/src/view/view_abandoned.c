@@ -184,6 +184,8 @@ int view_abandoned_set_aside(struct replica_view *view, const struct replica_pat
     /* The removed files may be the last complete checkpoint. The move would release them. */
     int rv = view_removals_undo(view, paths, log, &report.removals_n);
     if (rv == 0)
+        rv = view_refused_note_aside(view, paths, log);
+    if (rv == 0)
         rv = move_files(view, paths, &report, log);
     if (rv != 0)
         return rv;

@@ -4,7 +4,7 @@
 #include "replica/error.h"
 #include "replica/number.h"
 #include "replica/quota.h"
-#include "view/view.h"
+#include "view/view_unfinished.h"
 
 #include <assert.h>
 
@@ -74,7 +74,9 @@ int view_quota_admit(struct replica_view *view, const struct replica_entry *entr
 struct counting {
     struct replica_view *view;
     const struct replica_volume *volume;
-    bool has_base; /* The records are compared with the applied state. Otherwise only they count. */
+    bool has_base;    /* The records are compared with the applied state. Otherwise only they count. */
+    bool withholds;   /* The trailing removals and the unfinished files count as what lies beneath them. */
+    uint64_t pending; /* the first generation that the replica has not applied */
     int64_t usage;
 };
 
@@ -91,6 +93,11 @@ static uint64_t usage_of(const struct replica_view *view, const struct replica_t
     return replica_quota_of_entry(name, &record->entry);
 }
 
+static bool is_withheld(const struct replica_view *view, const struct view_record *record)
+{
+    return view_removals_is_trailing(view, record) || view_unfinished_is_marked(view, record);
+}
+
 /* A target counts where the walk meets its newest record. */
 static int count_record(const struct replica_target_name *name, uint64_t generation, void *context)
 {
@@ -104,25 +111,32 @@ static int count_record(const struct replica_target_name *name, uint64_t generat
     int rv = view_record_newest(view, &overlay, generation - 1, view->generations.newest, &record);
     const bool is_newest = rv == 0 && record.generation == generation;
 
-    if (is_newest && counting->has_base)
+    while (is_newest && rv == 0 && counting->withholds && is_withheld(view, &record))
+        rv = view_record_newest(view, &overlay, counting->pending - 1, record.generation - 1, &record);
+
+    if (is_newest && rv == 0 && counting->has_base)
         rv = replica_quota_of_target(replica_volume_map(counting->volume), name,
                                      replica_volume_state(counting->volume)->applied_seq, &before);
-    if (is_newest)
+    if (is_newest && rv == 0)
         counting->usage += (int64_t)usage_of(view, name, &record) - (int64_t)before;
 
     view_record_close(&record);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged, so nobody sees it yet. */
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged or withheld, so it changes nothing. */
 }
 
-static int count_usage(struct replica_view *view, const struct replica_volume *volume, bool has_base,
+enum counted { COUNT_OWN_FILES, COUNT_ALL_CHANGES, COUNT_FINISHED_CHANGES };
+
+static int count_usage(struct replica_view *view, const struct replica_volume *volume, enum counted counted,
                        uint64_t *ret_usage)
 {
     const uint64_t pending = view_limit_first_pending(view, volume);
-    struct counting counting = {.view = view, .volume = volume};
+    struct counting counting = {
+        .view = view, .volume = volume, .withholds = counted == COUNT_FINISHED_CHANGES, .pending = pending};
     assert(view->views->quota_hook != NULL);
 
     /* Only the commit finds out what a graft moves or removes, so the view's own files are all that is certain to count. */
-    counting.has_base = has_base && view_graft_first(view, pending, UINT64_MAX, NULL) == NULL;
+    counting.has_base =
+        counted != COUNT_OWN_FILES && view_graft_first(view, pending, UINT64_MAX, NULL) == NULL;
     if (counting.has_base)
         counting.usage = (int64_t)replica_quota_usage(volume);
 
@@ -139,7 +153,20 @@ int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
     assert(volume != NULL);
 
     /* The program of a private view may add files before it removes others in the same commit. */
-    return count_usage(view, volume, (view->info.options.flags & REPLICA_VIEW_PRIVATE) == 0, ret_usage);
+    const bool is_private = (view->info.options.flags & REPLICA_VIEW_PRIVATE) != 0;
+    return count_usage(view, volume, is_private ? COUNT_OWN_FILES : COUNT_ALL_CHANGES, ret_usage);
+}
+
+bool view_quota_needs_removals(struct replica_view *view)
+{
+    uint64_t quota, usage;
+    const struct replica_volume *volume = find_quota(view, &quota);
+    if (volume == NULL || view->views->quota_hook == NULL)
+        return false;
+
+    /* After an error, the voters decide, and their refusal destroys nothing. */
+    const int rv = count_usage(view, volume, COUNT_FINISHED_CHANGES, &usage);
+    return rv == 0 && usage > replica_max(quota, replica_quota_usage(volume));
 }
 
 int replica_view_quota_foresee(struct replica_view *view, uint64_t growth)
@@ -149,7 +176,7 @@ int replica_view_quota_foresee(struct replica_view *view, uint64_t growth)
     if (volume == NULL || view->views->quota_hook == NULL)
         return 0;
 
-    const int rv = count_usage(view, volume, true, &usage);
+    const int rv = count_usage(view, volume, COUNT_ALL_CHANGES, &usage);
     if (rv != 0)
         return rv;
 

@@ -177,7 +177,7 @@ void view_removals_close(struct replica_view *view)
 
 /* Events */
 
-void replica_view_removals_release(struct replica_view *view, struct replica_kv_batch *log)
+void view_removals_end_round(struct replica_view *view, struct replica_kv_batch *log)
 {
     struct view_removals *removals = &view->removals;
     if (!removals->are_trailing || REPLICA_MUTANT(REMOVALS_OUTLAST_CHANGE))
@@ -186,6 +186,13 @@ void replica_view_removals_release(struct replica_view *view, struct replica_kv_
     view_removals_close(view);
     *removals = (struct view_removals){.round = removals->round + 1};
     store_round(view, log);
+}
+
+void replica_view_removals_release(struct replica_view *view, struct replica_kv_batch *log)
+{
+    /* After a refusal, a program may still write its metrics, or point a link at the checkpoint that it has not saved. */
+    if (view->removals.are_trailing && !view_refused_is_recent(view))
+        view_removals_end_round(view, log);
 }
 
 /* Removals are trailing from here on. They do not wait for the saves that have begun by now. */
@@ -222,12 +229,20 @@ static void note_directory(struct replica_view *view, struct replica_path full, 
         replica_view_removals_release(view, log);
 }
 
+static bool is_kept_by_refusal(const struct replica_view *view, const struct view_record *record)
+{
+    if (record->derived || record->generation == view->generations.newest)
+        return false;
+    return replica_view_unfinished_keeps_finished(view) && view_refused_is_recent(view);
+}
+
 /* Whether other nodes can stay at the instant before the removal. */
 static bool can_wait(const struct replica_view *view, const struct replica_target_name *name,
                      const struct view_record *beneath)
 {
-    /* The file's last change is uncommitted, and the removal overwrites it. */
-    if (beneath != NULL && beneath->generation >= view->generations.dirty_low)
+    /* The file's last change is uncommitted, and the removal overwrites it, unless a refusal has come between them. */
+    if (beneath != NULL && beneath->generation >= view->generations.dirty_low &&
+        !is_kept_by_refusal(view, beneath))
         return false;
 
     /* SQLite would apply the journal to the newer database. */
@@ -264,6 +279,26 @@ static bool is_left_to_mount(const struct view_record *record, const struct view
     return !has_same_draft || record->wait != VIEW_WAIT_NONE;
 }
 
+static int stop_if_below(struct replica_view *view, const struct replica_target_name *name, void *directory)
+{
+    const struct replica_path *path = directory;
+    (void)view;
+
+    return replica_path_is_below(name->path, *path) ? REPLICA_E_EXISTS : 0;
+}
+
+/* A removal cannot wait if its directory is moved, replaced or removed without it. */
+static bool takes_directory_of_removal(struct replica_view *view, const struct replica_target_name *name,
+                                       const struct view_record *beneath, const struct view_record *record)
+{
+    const bool was_directory = beneath != NULL && beneath->entry.kind == REPLICA_KIND_DIRECTORY;
+    struct replica_path path = name->path;
+
+    if (!view->removals.are_trailing || (!was_directory && record->entry.kind != REPLICA_KIND_DIRECTORY))
+        return false;
+    return view_removals_each(view, view->generations.newest, stop_if_below, &path) != 0;
+}
+
 void view_removals_note(struct replica_view *view, enum view_removals_event event,
                         const struct replica_target_name *name, const struct view_record *beneath,
                         struct view_record *record, struct replica_kv_batch *log)
@@ -281,6 +316,8 @@ void view_removals_note(struct replica_view *view, enum view_removals_event even
         note_directory(view, name->path, log);
     } else if (event != VIEW_REMOVALS_WRITE || !is_left_to_mount(record, beneath)) {
         replica_view_removals_release(view, log);
+        if (takes_directory_of_removal(view, name, beneath, record))
+            view_removals_end_round(view, log);
     }
 }
 
@@ -353,16 +390,22 @@ bool view_removals_review(struct replica_view *view, const struct replica_path_s
 
     if (removals->since_ms == 0)
         removals->since_ms = time_ms;
-    if (has_awaited_save(removals, unfinished) && is_within_limit(removals, time_ms) &&
-        !REPLICA_MUTANT(UNFINISHED_AFTER_ROTATION))
+    const bool is_awaited = has_awaited_save(removals, unfinished) && is_within_limit(removals, time_ms) &&
+                            !REPLICA_MUTANT(UNFINISHED_AFTER_ROTATION);
+    if (removals->are_trailing && view_refused_holds_removals(view, unfinished, is_awaited)) {
+        /* The wait for a refused file must not use up the limit of its retry. */
+        if (!is_awaited)
+            removals->since_ms = 0;
         return true;
+    }
 
     removals->since_ms = 0;
-    replica_view_removals_release(view, log);
+    view_removals_end_round(view, log);
+    view_refused_expire(view, log);
     return false;
 }
 
-static bool is_of_this_round(const struct replica_view *view, const struct view_record *record)
+bool view_removals_is_trailing(const struct replica_view *view, const struct view_record *record)
 {
     if (view->removals.round == ROUND_OF_0_6)
         return is_of_0_6(record);
@@ -382,7 +425,7 @@ static int visit_if_trailing(const struct replica_target_name *name, uint64_t ge
     struct view_record record = {0};
 
     int rv = view_record_find(walk->view, name, &record);
-    if (rv == 0 && record.generation == generation && is_of_this_round(walk->view, &record))
+    if (rv == 0 && record.generation == generation && view_removals_is_trailing(walk->view, &record))
         rv = walk->visit(walk->view, name, walk->context);
 
     view_record_close(&record);
@@ -414,7 +457,9 @@ int view_removals_undo(struct replica_view *view, const struct replica_path_set 
     struct undoing undoing = {.log = log};
     int rv = 0;
 
-    if (has_awaited_save(&view->removals, failed) && !REPLICA_MUTANT(ABANDONED_WITHOUT_REMOVALS))
+    const bool is_awaited = has_awaited_save(&view->removals, failed);
+    if (view->removals.are_trailing && view_refused_holds_removals(view, failed, is_awaited) &&
+        !REPLICA_MUTANT(ABANDONED_WITHOUT_REMOVALS))
         rv = view_removals_each(view, view->generations.newest, undo_removal, &undoing);
 
     if (undoing.n > 0)

@@ -254,6 +254,16 @@ static int replace_kept(struct replica_view *view, struct draft_record *draft, s
     return rv;
 }
 
+void view_unfinished_begin_generation(struct replica_view *view, struct replica_kv_batch *log)
+{
+    if (view->finished_generations >= FINISHED_GENERATIONS_MAX)
+        return;
+
+    view->finished_generations++;
+    view_generation_begin(view, 1);
+    view_save(view, log);
+}
+
 /* A generation has one record for each target, so the finished version has to lie in an earlier one. */
 static int move_below(struct replica_view *view, struct draft_record *draft, struct replica_kv_batch *log)
 {
@@ -261,11 +271,7 @@ static int move_below(struct replica_view *view, struct draft_record *draft, str
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
 
-    if (view->finished_generations < FINISHED_GENERATIONS_MAX) {
-        view->finished_generations++;
-        view_generation_begin(view, 1);
-        view_save(view, log);
-    }
+    view_unfinished_begin_generation(view, log);
     return 0;
 }
 
@@ -668,7 +674,7 @@ static int freeze_reviewed(struct replica_view *view, const struct review *revie
     const bool is_explicit =
         !replica_commit_is_background(review->cause) && review->cause != REPLICA_COMMIT_SUCCESS;
     if (is_explicit || replica_view_leftover_exists(view))
-        replica_view_removals_release(view, log);
+        view_removals_end_round(view, log);
 
     int rv = list_withheld(view, review, &withheld, log);
     if (rv == 0) {

@@ -27,6 +27,9 @@ int view_unfinished_is_below(struct replica_view *view, struct replica_path dire
 int view_unfinished_find_writers(struct replica_view *view, enum replica_commit_cause cause,
                                  struct replica_kv_batch *log, struct replica_view_writers *writers);
 
+/* Later changes leave the present records beneath them, unless that has been done too often since the last commit. */
+void view_unfinished_begin_generation(struct replica_view *view, struct replica_kv_batch *log);
+
 /* view_abandoned.c */
 
 /* A file has got the mark ABANDONED. */
@@ -50,6 +53,23 @@ int view_abandoned_list_torn(struct replica_view *view, struct replica_path_set 
  * are clean), and those of replica_view_aside_move_files. */
 int view_abandoned_set_aside(struct replica_view *view, const struct replica_path_set *paths,
                              uint64_t time_ms, struct replica_kv_batch *log);
+
+/* view_refused.c */
+
+/* Whether the view may have a refused file for which removals wait. Only a commit finds out for certain. */
+bool view_refused_is_recent(const struct replica_view *view);
+/* Whether the trailing removals wait for those files. `is_save_awaited` is the answer if nothing has been refused. */
+bool view_refused_holds_removals(struct replica_view *view, const struct replica_path_set *unfinished,
+                                 bool is_save_awaited);
+/* No removal is trailing. Forgets the refusals if no refused file is left. */
+void view_refused_expire(struct replica_view *view, struct replica_kv_batch *log);
+/* Those files are about to be set aside. */
+int view_refused_note_aside(struct replica_view *view, const struct replica_path_set *leaving,
+                            struct replica_kv_batch *log);
+void view_refused_forget(const struct replica_view *view, struct replica_kv_batch *log);
+
+/* view_quota.c. Whether the quota would refuse a commit that leaves out the trailing removals and the unfinished files. */
+bool view_quota_needs_removals(struct replica_view *view);
 
 /* view_previous.c. A change must have an unfinished file or a trailing removal as its newest record. */
 
@@ -90,6 +110,9 @@ enum view_removals_event {
 void view_removals_note(struct replica_view *view, enum view_removals_event event,
                         const struct replica_target_name *name, const struct view_record *beneath,
                         struct view_record *record, struct replica_kv_batch *log);
+/* Releases the trailing removals, even if they wait for a refused file. */
+void view_removals_end_round(struct replica_view *view, struct replica_kv_batch *log);
+bool view_removals_is_trailing(const struct replica_view *view, const struct view_record *record);
 /* A commit begins, and leaves out those files. Returns whether the trailing removals wait, and else releases them. */
 bool view_removals_review(struct replica_view *view, const struct replica_path_set *unfinished,
                           uint64_t time_ms, struct replica_kv_batch *log);

@@ -11,6 +11,7 @@
 #include "gossip/partial.h"
 #include "replica/origin.h"
 #include "replica/tag.h"
+#include "replica/view_refused.h"
 #include "replica/view_sub.h"
 #include "replica/view_unfinished.h"
 #include "replica/view_unseen.h"
@@ -554,6 +555,25 @@ static void pack_rewrite(struct api_call *call, const struct node_mount_info *mo
     api_pack_uint(&call->page, "rewrite_ms", ms);
 }
 
+/* Names one of the abandoned files of which a write was refused, if there is one. */
+static void pack_refused(struct api_call *call, struct replica_view *view,
+                         const struct replica_path_set *abandoned)
+{
+    struct replica_path_set refused = {0};
+
+    if (abandoned->n > 0)
+        (void)replica_view_refused_list(view, &refused);
+    for (size_t i = 0; i < refused.n; i++) {
+        const struct replica_path path = replica_path_set_at(&refused, i);
+        if (replica_path_set_covers(abandoned, abandoned->n, path)) {
+            api_pack_str(&call->page, "refused_path", path.text, path.size);
+            break;
+        }
+    }
+
+    replica_path_set_close(&refused);
+}
+
 /* The copies of a killed writer's files are mentioned until the user has deleted their directory. */
 static void pack_abandoned(struct api_call *call, const struct node_mount_info *mount)
 {
@@ -569,6 +589,7 @@ static void pack_abandoned(struct api_call *call, const struct node_mount_info *
         first = replica_path_set_at(&paths, 0);
     api_pack_uint(&call->page, "abandoned_files", paths.n);
     api_pack_str(&call->page, "abandoned_path", first.text, first.size);
+    pack_refused(call, view, &paths);
     replica_path_set_close(&paths);
 
     if (replica_view_lookup(view, (struct replica_path){directory, strlen(directory)}, &version) != 0)

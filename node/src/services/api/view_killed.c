@@ -2,6 +2,8 @@
 
 #include "replica/view_overwritten.h"
 
+#include "replica/view_refused.h"
+
 #include <string.h>
 
 static void pack_paths(struct api_pack *out, const char *key, const struct replica_path_set *paths)
@@ -31,7 +33,7 @@ static void pack_overwritten(struct api_pack *out, const struct replica_view *vi
 /* After an error of the store, the lists are shorter. */
 void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
 {
-    struct replica_path_set abandoned = {0}, torn = {0};
+    struct replica_path_set abandoned = {0}, torn = {0}, refused = {0};
 
     /* Nothing of a scratch view is ever published. */
     if (replica_view_info(view)->options.mount.is_scratch)
@@ -39,13 +41,16 @@ void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
 
     (void)replica_view_unfinished_list_abandoned(view, &abandoned);
     (void)replica_view_unfinished_list_torn(view, &torn);
+    (void)replica_view_refused_list(view, &refused);
     pack_paths(out, "abandoned", &abandoned);
     pack_paths(out, "torn", &torn);
+    pack_paths(out, "refused", &refused);
     pack_paths(out, "unfinished_paths", replica_view_unfinished_moved(view));
     pack_overwritten(out, view);
 
     replica_path_set_close(&abandoned);
     replica_path_set_close(&torn);
+    replica_path_set_close(&refused);
 }
 
 static bool is_in_directory(struct replica_view *view, const char *directory, struct replica_path path)

@@ -29,25 +29,30 @@ void cli_killed_list(struct cli *cli, const struct remora_view *view, enum cli_k
 {
     static const char *const KEYS[] = {[CLI_KILLED_ABANDONED] = "abandoned",
                                        [CLI_KILLED_TORN] = "torn",
-                                       [CLI_KILLED_MOVED] = "unfinished_paths"};
+                                       [CLI_KILLED_MOVED] = "unfinished_paths",
+                                       [CLI_KILLED_REFUSED] = "refused"};
     struct search search = {.view = view, .key = KEYS[list], .paths = paths};
 
     (void)cli_view_each(cli, &(struct cli_view_query){0}, add_paths, &search);
 }
 
-void cli_killed_tell_omitted(const char *place, const struct replica_path_set *paths)
+void cli_killed_tell_omitted(const char *place, const struct replica_path_set *paths,
+                             const struct replica_path_set *refused)
 {
     for (size_t i = 0; i < paths->n; i++) {
         const struct replica_path path = replica_path_set_at(paths, i);
-        cli_warn("%s: %.*s is not published, because its writer was killed during the save", place,
-                 (int)path.size, path.text);
+        const char *reason = "its writer was killed during the save";
+
+        if (replica_path_set_covers(refused, refused->n, path))
+            reason = "a write to it was refused for lack of space";
+        cli_warn("%s: %.*s is not published, because %s", place, (int)path.size, path.text, reason);
     }
 }
 
 void cli_killed_tell_commit(const struct cli *cli, const struct remora_commit *commit)
 {
     for (size_t i = 0; i < commit->partial_n; i++)
-        cli_warn("%s is published as far as it was written, although its writer was killed",
+        cli_warn("%s is published as far as it was written, although its save was cut short",
                  commit->partial[i]);
     if (commit->partial_n > 0)
         cli_warn("`remora log VOL PATH` lists the versions of a changed or removed file, and `remora restore "
@@ -58,5 +63,5 @@ void cli_killed_tell_commit(const struct cli *cli, const struct remora_commit *c
         return;
 
     for (size_t i = 0; i < commit->omitted_n; i++)
-        cli_warn("%s is not published, because its writer was killed during the save", commit->omitted[i]);
+        cli_warn("%s is not published, because its save was cut short", commit->omitted[i]);
 }

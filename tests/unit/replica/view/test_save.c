@@ -178,6 +178,23 @@ static void a_refused_write_abandons_its_file(void **state)
     assert_int_equal(replica_save_mark(&allocated), REPLICA_VIEW_MARK_NONE);
 }
 
+static void a_refusal_tears_a_new_file_too(void **state)
+{
+    const struct replica_save_write writes[] = {{.data = BINARY, .n = sizeof BINARY},
+                                                {.data = "text\n", .n = 5}};
+    (void)state;
+
+    for (size_t i = 0; i < sizeof writes / sizeof *writes; i++) {
+        struct replica_save save = begin("ck-2", false);
+
+        replica_save_pass(&save);
+        replica_save_write(&save, &writes[i], START_MS);
+        replica_save_refuse(&save, true /* has_data */, START_MS);
+        replica_save_end(&save);
+        assert_int_equal(replica_save_mark(&save), REPLICA_VIEW_MARK_TORN);
+    }
+}
+
 static void a_restart_holds_no_file_that_was_free(void **state)
 {
     struct replica_save save;
@@ -220,6 +237,7 @@ int main(void)
         cmocka_unit_test(a_file_that_may_be_closed_is_held_without_a_mark),
         cmocka_unit_test(only_the_kill_of_a_replacement_tears_a_file),
         cmocka_unit_test(a_refused_write_abandons_its_file),
+        cmocka_unit_test(a_refusal_tears_a_new_file_too),
         cmocka_unit_test(a_restart_holds_no_file_that_was_free),
         cmocka_unit_test(a_restart_holds_no_appended_log),
     };

@@ -2,6 +2,7 @@
 
 #include "platform/process/loop_borrow.h"
 #include "replica/error.h"
+#include "replica/view_refused.h"
 #include "replica/view_removals.h"
 #include "replica/view_shared.h"
 
@@ -132,7 +133,7 @@ static void await_save(struct node_mount *mount, struct mount_inode *inode, stru
 
 /* Errors: NOTFOUND (the view has no uncommitted version of the file), CORRUPT, IO, NOMEM. */
 static int mark_file(struct node_mount *mount, const struct mount_inode *inode, enum replica_view_mark mark,
-                     struct replica_view *view, struct replica_kv_batch *log)
+                     bool is_refused, struct replica_view *view, struct replica_kv_batch *log)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path;
@@ -141,7 +142,9 @@ static int mark_file(struct node_mount *mount, const struct mount_inode *inode, 
     if (inode->standing != MOUNT_LINKED || mount_inodes_path(&mount->inodes, inode, NULL, text, &path) != 0)
         return REPLICA_E_NOTFOUND;
 
-    const int rv = replica_view_unfinished_mark(view, path, mark, log);
+    int rv = replica_view_unfinished_mark(view, path, mark, log);
+    if (rv == 0 && is_refused)
+        rv = replica_view_refused_note(view, path, log);
     if (rv == 0 || rv == REPLICA_E_CORRUPT || rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM)
         return rv;
     return REPLICA_E_NOTFOUND;
@@ -156,6 +159,7 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
 
     pthread_mutex_lock(&mount->inodes.lock);
     const enum replica_view_mark mark = replica_save_mark(&save->rules);
+    const bool is_refused = save->rules.is_refused;
 
     /* The mount's threads read marks only to find out whether a file that is opened was abandoned. A new file that
      * its writer has closed cannot be, so they need no new picture for it. Nor do they tell a passed file from others. */
@@ -167,7 +171,7 @@ static int write_first(struct node_mount *mount, struct mount_inode *inode, stru
         *concerns_readers = true;
     pthread_mutex_unlock(&mount->inodes.lock);
 
-    const int rv = mark_file(mount, inode, mark, view, log);
+    const int rv = mark_file(mount, inode, mark, is_refused, view, log);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
 

@@ -602,14 +602,16 @@ static int check_unused(struct cli *cli, const char *path)
 /* The view may be gone afterwards, so the files that its last commit will leave out are listed first. */
 static int remove_mount_and_tell(struct cli *cli, const char *path)
 {
-    struct replica_path_set abandoned = {0};
+    struct replica_path_set abandoned = {0}, refused = {0};
 
     cli_killed_list(cli, &cli->view, CLI_KILLED_ABANDONED, &abandoned);
+    cli_killed_list(cli, &cli->view, CLI_KILLED_REFUSED, &refused);
     const int code = remove_mount(cli, path);
     if (code == 0)
-        cli_killed_tell_omitted(path, &abandoned);
+        cli_killed_tell_omitted(path, &abandoned, &refused);
 
     replica_path_set_close(&abandoned);
+    replica_path_set_close(&refused);
     return code;
 }
 

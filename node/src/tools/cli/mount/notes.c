@@ -61,9 +61,15 @@ void cli_notes_abandoned(const struct cli_notes *notes, const struct cli_value *
 {
     const unsigned long long n = cli_value_number(mount, "abandoned_files");
     const char *path = cli_value_text(mount, "abandoned_path");
+    const char *refused = cli_value_text(mount, "refused_path");
     const char *directory = cli_value_text(mount, "unfinished");
 
-    if (n == 1)
+    if (refused[0] != '\0')
+        add_note(notes,
+                 "%s is not published, because a write to it was refused for lack of space; save it again or "
+                 "remove it, because removals may wait for it",
+                 refused);
+    else if (n == 1)
         add_note(notes, "%s is not published, because its writer was killed; save it again or remove it",
                  path);
     else if (n > 1)

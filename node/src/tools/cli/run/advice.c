@@ -239,12 +239,15 @@ static bool is_aside_of(const struct remora_view *view, const char *name)
 
 void advice_tell_killed(struct cli *cli, const struct mount_words *words, const struct remora_view *view)
 {
-    struct replica_path_set paths = {0};
+    struct replica_path_set paths = {0}, refused = {0};
 
     cli_killed_list(cli, view, CLI_KILLED_ABANDONED, &paths);
     cli_killed_list(cli, view, CLI_KILLED_MOVED, &paths);
-    cli_killed_tell_omitted(words->volume, &paths);
+    cli_killed_list(cli, view, CLI_KILLED_REFUSED, &refused);
+    cli_killed_tell_omitted(words->volume, &paths, &refused);
+
     replica_path_set_close(&paths);
+    replica_path_set_close(&refused);
 }
 
 /* A node that has stopped since cannot report what it has set aside, so the directories are found by their

@@ -451,17 +451,30 @@ static int fail_replacing(const struct run_place *place, const char *what, struc
                     place->words.volume, what, (int)path.size, path.text);
 }
 
-/* A pipeline such as `python train.py | tee log` exits with 0 although the trainer was killed. 0 or an exit code. */
+/* A pipeline such as `python train.py | tee log` exits with 0 although the trainer was killed, and a script goes on after
+ * a command whose write was refused. 0 or an exit code. */
 static int check_torn(struct run *run, const struct run_place *place)
 {
-    struct replica_path_set torn = {0};
-    int code = 0;
+    struct replica_path_set torn = {0}, refused = {0};
+    int code;
 
     if (mount_options_publishes(&place->words.options))
         cli_killed_list(run->cli, &place->view, CLI_KILLED_TORN, &torn);
-    if (torn.n > 0)
-        code = fail_replacing(place, "was killed or has crashed", replica_path_set_at(&torn, 0));
+    if (torn.n == 0)
+        return 0;
 
+    const struct replica_path path = replica_path_set_at(&torn, 0);
+    cli_killed_list(run->cli, &place->view, CLI_KILLED_REFUSED, &refused);
+    if (replica_path_set_covers(&refused, refused.n, path))
+        code = cli_fail(
+            CLI_FAILED,
+            "%s: a write to %.*s was refused, because the volume is at its quota or the disk is "
+            "full, so the run counts as failed; `remora status` and `remora volume info` show the space",
+            place->words.volume, (int)path.size, path.text);
+    else
+        code = fail_replacing(place, "was killed or has crashed", path);
+
+    replica_path_set_close(&refused);
     replica_path_set_close(&torn);
     return code;
 }

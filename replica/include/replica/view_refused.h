@@ -1,0 +1,27 @@
+/* view_refused: the abandoned files of which the node has refused a write (replica/view_unfinished.h).
+ *
+ * The program of such a file lives on, and may remove its last checkpoint in the belief that the next one is saved. In a
+ * volume with a quota, all trailing removals therefore wait for a *refused* file (replica/view_removals.h). They have no time
+ * limit, and finished changes pass them. The wait ends in one of these ways:
+ *
+ *   - The file is saved again or removed, or a commit is explicit. The removals are committed.
+ *   - The view's other changes need the space. The removals are committed with them.
+ *   - The file is set aside. The removals are undone.
+ *
+ * Without a quota, it is a disk that is full, and only a committed removal can free that.
+ *
+ * Paths are relative to the view. The log kv must show the pending batch (replica/transaction.h).
+ * Errors: CORRUPT, IO, NOMEM. Pure. */
+#ifndef REPLICA_VIEW_REFUSED_H
+#define REPLICA_VIEW_REFUSED_H
+
+#include "replica/path_set.h"
+#include "replica/view.h"
+
+/* The file has got the mark TORN because of a refusal. Errors: also NOTFOUND (it is clean). */
+int replica_view_refused_note(struct replica_view *view, struct replica_path path,
+                              struct replica_kv_batch *log);
+/* Adds the paths of the refused files, and the former paths of those that were set aside. Errors: also LIMIT. */
+int replica_view_refused_list(struct replica_view *view, struct replica_path_set *paths);
+
+#endif

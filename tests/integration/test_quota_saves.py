@@ -1,0 +1,161 @@
+"""A save that the quota refuses is not published, and no removal overtakes it."""
+import contextlib
+import os
+import pathlib
+import subprocess
+import sys
+import unittest
+from collections.abc import Iterator
+
+import remora
+from mounting import FUSE, mounted
+from quotas import MIB, names
+from remora import wait_for
+
+SIZE = 2_000_000  # The quota has space for one such checkpoint, and for half of another.
+OLD, NEW = os.urandom(SIZE), os.urandom(SIZE)
+REASON = b"is not published, because a write to it was refused"
+
+
+@unittest.skipUnless(FUSE, "needs /dev/fuse")
+class RefusedSaves(remora.AloneTest):
+    def setUp(self) -> None:
+        super().setUp()
+        self.volumes_n = 0
+        for name, data in ("new", NEW), ("text", b"line\n" * (SIZE // 5)):
+            pathlib.Path(self.node.directory, name).write_bytes(data)
+
+    def create(self, checkpoint: str = "ck1") -> None:
+        self.volumes_n += 1
+        self.volume = f"v{self.volumes_n}"
+        self.node.cli("volume", "create", self.volume, "--quota", "3M")
+        self.node.cli("put", self.volume, "-", checkpoint, input=OLD)
+
+    def run_job(self, script: str, options: str = "") -> subprocess.CompletedProcess[bytes]:
+        place = f"{self.node.directory}/job"
+        command = remora.REMORA, "run", "-v", f"{self.volume}:{place}{options}", "--", "sh", "-c", f"cd {place}; {script}"
+        environment = os.environ | {"REMORA_SOCKET": self.node.socket}
+        return subprocess.run(command, env=environment, capture_output=True, timeout=120 * remora.SLOW, check=False)
+
+    @contextlib.contextmanager
+    def mount(self) -> Iterator[None]:
+        with mounted(self.node, self.volume, name=self.volume) as self.top:
+            yield
+
+    def shell(self, script: str) -> None:
+        subprocess.run(["sh", "-c", script], cwd=self.top, capture_output=True, check=True)
+
+    def tick(self) -> None:
+        """Returns once a background commit has followed all earlier calls."""
+        name = f"witness-{os.urandom(4).hex()}"
+        self.shell(f"echo finished >{name}")
+        wait_for("the witness is committed", lambda: name in names(self.node, self.volume))
+
+    def files(self) -> list[str]:
+        return [name for name in names(self.node, self.volume) if not name.startswith(("lost+found-", "witness-"))]
+
+    def assert_has(self, path: str, data: bytes) -> None:
+        self.assertTrue(self.node.cli("cat", self.volume, path).stdout == data, f"{path} has other data")
+
+    def assert_refused(self, done: subprocess.CompletedProcess[bytes]) -> None:
+        self.assertEqual(done.returncode, 1, done.stderr)
+        self.assertIn(REASON, done.stderr)
+        self.assertNotIn(b"killed", done.stderr)
+
+    def test_a_run_fails_and_keeps_the_last_checkpoint(self) -> None:
+        jobs = {"cp ../new ck2; rm ck1": [],
+                "cp ../new ck2; rm ck1; exit 1": [],
+                "cp ../text ck2; rm ck1": [],
+                "cp ck1 ck2; rm ck1": [],
+                "fallocate -l 2M ck2; rm ck1": [],
+                "cp ../new tmp; mv tmp ck2; rm ck1": [],
+                "cp ../new ck2; rm ck1; echo 2 >step; ln -s ck2 last; mkdir a b; mv a c": ["b", "c", "last", "step"]}
+        for job, others in jobs.items():
+            with self.subTest(job):
+                self.create()
+                self.assert_refused(self.run_job(job))
+                self.assertEqual([name.rstrip("/") for name in self.files()], sorted(["ck1", *others]))
+                self.assert_has("ck1", OLD)
+
+    def test_a_checkpoint_may_be_a_directory(self) -> None:
+        for job in "mkdir ck2; cp ../new ck2/model; echo >ck2/config; rm -r ck1", "mkdir tmp; cp ../new tmp/model; rm -r ck1; mv tmp ck2":
+            with self.subTest(job):
+                self.create("ck1/model")
+                self.assert_refused(self.run_job(job))
+                self.assert_has("ck1/model", OLD)
+                self.assertNotIn(b"model", self.node.cli("ls", self.volume, "ck2").stdout)
+
+    def test_the_last_checkpoint_may_be_uncommitted(self) -> None:
+        for save, path in ("cp ../new ck2", "ck2"), ("mkdir ck2; cp ../new ck2/model", "ck2/model"):
+            with self.subTest(path):
+                self.create()
+                self.assert_refused(self.run_job(f"rm ck1; {save}; cp ../new ck3; rm -r ck2"))
+                self.assert_has(path, NEW)
+
+    def test_a_refused_first_write_publishes_no_empty_file(self) -> None:
+        save = f"{sys.executable} -c \"with open('ck2', 'wb') as file: file.write(bytes({MIB}))\""
+        for job in save, f"{save}; true":
+            with self.subTest(job):
+                self.create()
+                self.node.cli("volume", "set", self.volume, "--quota", "2M")
+                self.assert_refused(self.run_job(job))
+                self.assertEqual(self.files(), ["ck1"])
+
+    def test_a_refused_overwrite_is_not_called_a_kill(self) -> None:
+        for options in "", ":shared", ":commit=success":
+            with self.subTest(options):
+                self.create()
+                self.assert_refused(self.run_job("cat ../new ../new >ck1; true", options))
+                self.assert_has("ck1", OLD)
+
+    def test_a_job_can_make_space_and_save_again(self) -> None:
+        repeat = "import os; data = open('../new', 'rb').read(); file = open('ck2', 'wb', 0); n = file.write(data); " \
+                 "os.remove('ck1'); file.write(data[n:])"
+        for job in "cp ../new ck2; rm ck1; cp ../new ck2", "cp ../new tmp; rm tmp ck1; cp ../new ck2", f'{sys.executable} -c "{repeat}"':
+            with self.subTest(job):
+                self.create()
+                done = self.run_job(job)
+                self.assertEqual((done.returncode, self.files()), (0, ["ck2"]), done.stderr)
+                self.assert_has("ck2", NEW)
+
+    def test_a_removal_goes_with_the_save_that_needs_its_space(self) -> None:
+        self.create()
+        self.assert_refused(self.run_job("cp ../new ck2; rm ck1; cp ../new ck3"))
+        self.assertEqual(self.files(), ["ck3"])
+
+    def test_a_removal_goes_with_its_directory(self) -> None:
+        for job, left in ("mv run moved", ["moved"]), ("rmdir run; echo >run", ["run"]):
+            with self.subTest(job):
+                self.create("run/ck1")
+                self.assert_refused(self.run_job(f"cp ../new ck2; rm run/ck1; {job}"))
+                self.assertEqual([name.rstrip("/") for name in self.files()], left)
+                self.assertNotIn(b"ck1", self.node.cli("ls", self.volume, left[0]).stdout)
+
+    def test_a_mount_keeps_the_last_checkpoint_to_its_end(self) -> None:
+        self.create()
+        with self.mount():
+            self.shell("cp ../new ck2; rm ck1")
+            self.tick()
+            self.assertEqual(self.files(), ["ck1"])
+            self.assertIn(REASON, self.node.cli("status", check=None).stdout)
+            self.assertIn(REASON, self.node.cli("umount", self.top).stderr)
+        self.assertEqual(self.files(), ["ck1"])
+
+    def test_a_user_frees_space_in_a_full_mount(self) -> None:
+        self.create()
+        with self.mount():
+            self.shell("cp ../new ck2; rm ck1")
+            self.tick()
+            self.shell("rm ck2")
+            wait_for("the removal is committed", lambda: self.files() == [])
+
+            # A refusal that leaves no file holds nothing back.
+            self.shell("cp ../new ck3")
+            self.tick()
+            self.node.cli("volume", "set", self.volume, "--quota", "1M")
+            self.shell("! cp ../new ck4 && rm ck3")
+            wait_for("the removal is committed", lambda: self.files() == [])
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 import remora
 from mounting import FUSE, mounted
 from quotas import MIB, names
+from releases import restart
 from remora import wait_for
 
 SIZE = 2_000_000  # The quota has space for one such checkpoint, and for half of another.
@@ -139,6 +140,17 @@ class RefusedSaves(remora.AloneTest):
             self.assertEqual(self.files(), ["ck1"])
             self.assertIn(REASON, self.node.cli("status", check=None).stdout)
             self.assertIn(REASON, self.node.cli("umount", self.top).stderr)
+        self.assertEqual(self.files(), ["ck1"])
+
+    def test_the_refusal_outlives_the_node(self) -> None:
+        self.create()
+        with self.mount():
+            self.shell("cp ../new ck2; rm ck1")
+            self.tick()
+            restart(self.node, remora.REMORA)
+            wait_for("the volume is served", lambda: self.node.cli("ls", self.volume, check=None).returncode == 0)
+            self.tick()
+            self.node.cli("umount", self.top)
         self.assertEqual(self.files(), ["ck1"])
 
     def test_a_user_frees_space_in_a_full_mount(self) -> None:

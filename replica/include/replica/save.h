@@ -6,8 +6,8 @@
  * 2. A *log* is not held. That is a file which is written with O_APPEND, as lines of text, or under the name
  *    of a known binary log. Neither is a journal of SQLite.
  * 3. One limit ends the hold of a new file, and the wait of removals. A file that replaces another has none.
- * 4. If the writer is killed, or the node refuses its write, the file is *abandoned*. A new file is published instead
- *    if it is text, or if another change has *passed* it.
+ * 4. If the writer is killed, or the node refuses its write, the file is *abandoned*. After a kill, a new file is
+ *    published instead if it is text, or if another change has *passed* it.
  *
  *                 ┌──────── creation, or truncation to zero ───────▾
  *              IN_PLACE ◂── close, sync, commit, log, or limit ── HELD ── the writer is killed ──▸ ABANDONED

@@ -26,7 +26,7 @@ bool replica_view_removals_are_before(const struct replica_view *view, struct re
 /* That save replaces a file, or has got its first data. Returns whether removals wait for it. */
 bool replica_view_removals_await(struct replica_view *view, struct replica_path path,
                                  struct replica_kv_batch *log);
-/* A program has finished a change. */
+/* A program has finished a change. After a refusal, that may release nothing (replica/view_refused.h). */
 void replica_view_removals_release(struct replica_view *view, struct replica_kv_batch *log);
 
 #endif

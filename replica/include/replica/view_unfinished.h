@@ -40,7 +40,7 @@ enum replica_view_mark {
     REPLICA_VIEW_MARK_UNFINISHED,
     REPLICA_VIEW_MARK_PASSED, /* unfinished too: another change has been finished since the save began */
     REPLICA_VIEW_MARK_ABANDONED,
-    REPLICA_VIEW_MARK_TORN, /* abandoned too: a signal has ended the replacement of a complete file */
+    REPLICA_VIEW_MARK_TORN, /* abandoned too: a refusal has ended a save, or a signal a replacement */
 };
 
 enum replica_view_file_state {
@@ -67,7 +67,7 @@ int replica_view_unfinished_keep_finished(struct replica_view *view, struct repl
 bool replica_view_unfinished_keeps_finished(const struct replica_view *view);
 /* Adds the paths of the abandoned files. That costs nothing unless there are some. Errors: also LIMIT. */
 int replica_view_unfinished_list_abandoned(struct replica_view *view, struct replica_path_set *paths);
-/* The same for the *torn* ones among them, which were to replace a file. A shared view sets these aside at once. It lists the last one instead,
+/* The same for the *torn* ones among them, which were refused or to replace a file. A shared view sets these aside at once. It lists the last one instead,
  * until its path is saved again. */
 int replica_view_unfinished_list_torn(struct replica_view *view, struct replica_path_set *paths);
 

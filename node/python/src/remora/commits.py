@@ -14,9 +14,9 @@ _log = logging.getLogger("remora")
 def warn_of_commit(volume: str, answer: dict[str, Any], in_group: bool = False) -> None:
     """`answer` is the result of view.commit."""
     for path in answer.get("partial", ()):
-        _log.warning("remora://%s/%s is published as far as it was written, although its writer was killed", volume, path)
+        _log.warning("remora://%s/%s is published as far as it was written, although its save was cut short", volume, path)
     for path in answer.get("omitted", ()):
-        _log.warning("remora://%s/%s is not published, because its writer was killed during the save", volume, path)
+        _log.warning("remora://%s/%s is not published, because its save was cut short", volume, path)
 
     advice = (
         "rename or remove a shared directory after the commit, not before it"

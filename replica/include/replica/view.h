@@ -174,8 +174,7 @@ int replica_view_lost_forget_draft(struct replica_view *view, uint64_t draft, st
                                    size_t *ret_n);
 
 struct replica_view_lost_visitor {
-    void (*visit)(void *context,
-                  struct replica_path path); /* The path is empty for a file with several names. */
+    void (*visit)(void *context, struct replica_path path); /* The path is as in replica_view_draft_path. */
     void *context;
 };
 /* Visits the files that replica_view_lost_forget would revert, and changes nothing. Errors: IO, CORRUPT, NOMEM. */
@@ -195,13 +194,13 @@ int replica_view_lost_undo_content(struct replica_view *view, const struct repli
 void replica_view_lost_history(struct replica_view *view, const struct replica_vector *vector,
                                struct replica_kv_batch *log);
 
-/* Visits each record that names a draft; path is empty for the one of a link object. A non-zero result ends
+/* Visits each record that names a draft; path is as in replica_view_draft_path. A non-zero result ends
  * it and is returned. */
 int replica_view_each_draft(struct replica_view *view,
                             int (*visit)(void *context, uint64_t draft, struct replica_path path),
                             void *context);
 
-/* A whole path in the volume that names a draft, for people; empty if only a link object does. ret_text:
+/* A whole path in the volume that names a draft, for people; empty if the view shows no name of its link object. ret_text:
  * REPLICA_PATH_MAX + 1 bytes. Errors: NOTFOUND. */
 int replica_view_draft_path(struct replica_view *view, uint64_t draft, char *ret_text,
                             struct replica_path *ret_path);

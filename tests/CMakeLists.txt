@@ -257,6 +257,10 @@ add_executable(orders_driver integration/orders_driver.c) # for test_bucket_orde
 target_link_libraries(orders_driver PRIVATE remora_node)
 add_executable(stat_race integration/stat_race.c) # for test_mount_identity.py
 target_link_libraries(stat_race PRIVATE Threads::Threads)
+add_library(clock_jump MODULE integration/clock_jump.c) # for test_twin_several.py, which also preloads it into programs without sanitizers
+target_compile_options(clock_jump PRIVATE -fno-sanitize=all)
+target_link_options(clock_jump PRIVATE -fno-sanitize=all)
+target_link_libraries(clock_jump PRIVATE ${CMAKE_DL_LIBS})
 file(GLOB HOSTILE CONFIGURE_DEPENDS integration/hostile/*.c) # a member that test_hostile.py sets loose on them
 add_executable(hostile ${HOSTILE})
 target_include_directories(hostile PRIVATE ../replica/src ../gossip/src)
@@ -265,7 +269,8 @@ set(PYTHON /usr/bin/python3 CACHE FILEPATH "The Python that has the system's msg
 set(PYTEST ${PYTHON} -m pytest -q -rfEs -p no:cacheprovider)
 set(PROGRAMS REMORA=$<TARGET_FILE:remora> REMORA_FUSE=$<BOOL:${FUSE_FOUND}>)
 set(TEST_PROGRAMS REMORA_PEERS=${CMAKE_CURRENT_BINARY_DIR}/peers REMORA_NEXT=${CMAKE_CURRENT_BINARY_DIR}/remora-next
-                  REMORA_FAULTY=${CMAKE_CURRENT_BINARY_DIR}/remora-faulty HOSTILE=${CMAKE_CURRENT_BINARY_DIR}/hostile)
+                  REMORA_FAULTY=${CMAKE_CURRENT_BINARY_DIR}/remora-faulty HOSTILE=${CMAKE_CURRENT_BINARY_DIR}/hostile
+                  REMORA_CLOCK_JUMP=${CMAKE_CURRENT_BINARY_DIR}/libclock_jump.so)
 foreach(folder integration browser)
   file(GLOB sources CONFIGURE_DEPENDS ${folder}/test_*.py)
   foreach(source ${sources})

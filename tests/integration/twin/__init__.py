@@ -13,6 +13,7 @@ the twin's. test_twin.py runs it.
     power_cut   compares the volume with the history after a power cut
     play        draws the jobs of a seed, their order, and what happens to them
     seeds       plays many seeds at once
+    several/    the twin of several machines that change the same files
 
 The expected data always comes from the plain directory. Nothing here guesses what a program means: the jobs declare
 which of their files are logs, and when a save is complete."""

@@ -32,6 +32,10 @@ class Commit:
 
         poll("a background commit does not begin", is_captured)
 
+    def has_ended(self) -> bool:
+        self.api.call("node.info")  # An answer that was sent earlier arrives before this one.
+        return self.call in self.api.replies
+
     def finish(self) -> None:
         with self.api:
             self.api.wait(self.call)

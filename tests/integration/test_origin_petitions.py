@@ -100,6 +100,23 @@ class Private(Case):
         self.assertEqual((result.stdout, b"can now read s3://bucket/models;" in result.stderr), (b"w\nx\n", True))
         self.assertEqual(self.cache.cli("cat", "hf://lab/gated/f").stdout, b"1")
 
+    def test_a_link_does_not_lead_out_of_a_prefix(self) -> None:
+        share = pathlib.Path(self.cluster.directory, "share")
+        for name in "open/v1", "secret":
+            (share / name).mkdir(parents=True)
+            (share / name / "f").write_text(name)
+        (share / "open/latest").symlink_to("v1")
+        (share / "open/out").symlink_to("../secret")
+        self.allow("--origin-roots", str(share), "--origin-private", "--origin-prefixes", f"file://{share}/open")
+
+        self.assertEqual(self.cache.cli("cat", f"file://{share}/open/latest/f").stdout, b"open/v1")
+        for command, path in ("ls", "out"), ("cat", "out/f"):
+            self.assertIn(b"leads out of the node's --origin-prefixes", self.cache.cli(command, f"file://{share}/open/{path}", check=7).stderr)
+
+        # As an object, the prefix would get a volume whose directory is the whole share.
+        with self.cache.api() as api, self.assertRaisesRegex(remora.ApiError, "DENIED"):
+            api.call("volume.resolve", url=f"file://{share}/open", create=True, object=True)
+
     def test_the_setting_of_a_cache_allows_nothing(self) -> None:
         cache = self.cluster.add_cache("hopeful", "--origin-prefixes", "s3://", key=self.cluster.derive_cache_key("hopeful"), credentials=True)
         cache.cli("ls", "s3://bucket/hr", check=1)

@@ -121,7 +121,7 @@ int node_main(int argc, char **argv, int (*run)(struct node_config *config))
 
         node_log_file_init();
         node_log_configure(config.log_level, config.log_json);
-        origin_directory_configure(&directories);
+        origin_directory_configure(&directories, config.origin_prefixes);
         warn_of_remote_data(&config);
         code = run(&config);
     }

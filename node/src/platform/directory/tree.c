@@ -289,6 +289,13 @@ static enum directory_outcome follow_path(const struct directory_tree *tree, str
 
 /* Trees */
 
+static struct directory_access node_prefixes;
+
+void directory_tree_configure(const struct directory_access *prefixes)
+{
+    node_prefixes = *prefixes;
+}
+
 static enum directory_outcome open_root(struct directory_tree *tree, const char *path, size_t n)
 {
     const enum directory_outcome outcome = follow_path(tree, &tree->top, path, n);
@@ -301,6 +308,43 @@ static enum directory_outcome open_root(struct directory_tree *tree, const char 
     strcpy(tree->root, tree->top.path);
     tree->has_root = true;
     return DIRECTORY_FOUND;
+}
+
+/* Moves tree->top along the path, from its byte `from` to its byte `to`. */
+static enum directory_outcome descend(struct directory_tree *tree, const char *path, size_t from, size_t to)
+{
+    const enum directory_outcome outcome = follow_path(tree, &tree->top, path + from, to - from);
+
+    if (outcome == DIRECTORY_FOUND && tree->top.name[0] != '\0')
+        return DIRECTORY_MISSING;
+    return outcome;
+}
+
+/* Moves tree->top from the root to the origin's directory. A cache may have chosen the part of the path that follows a prefix,
+ * so a link in that part must not leave the prefixes. Each opening checks this, because a link can appear at any time. */
+static enum directory_outcome open_top(struct directory_tree *tree, const char *path, size_t root_n)
+{
+    char prefix[PATH_MAX];
+    size_t prefix_n = 0, other_n;
+
+    if (!directory_access_find_root(&node_prefixes, path, &prefix_n))
+        return descend(tree, path, root_n, strlen(path));
+    if (prefix_n < root_n)
+        prefix_n = root_n;
+
+    enum directory_outcome outcome = descend(tree, path, root_n, prefix_n);
+    if (outcome != DIRECTORY_FOUND)
+        return outcome;
+    strcpy(prefix, tree->top.path);
+
+    /* A missing name is checked too, so that the error does not reveal which directories exist elsewhere. */
+    outcome = descend(tree, path, prefix_n, strlen(path));
+    if (outcome != DIRECTORY_FOUND && outcome != DIRECTORY_MISSING)
+        return outcome;
+    if (!directory_access_is_beneath(tree->top.path, prefix, strlen(prefix)) &&
+        !directory_access_find_root(&node_prefixes, tree->top.path, &other_n))
+        return DIRECTORY_OUTSIDE_PREFIXES;
+    return outcome;
 }
 
 enum directory_outcome directory_tree_open(struct directory_tree *tree, const struct directory_access *access,
@@ -318,11 +362,9 @@ enum directory_outcome directory_tree_open(struct directory_tree *tree, const st
     if (outcome != DIRECTORY_FOUND)
         return outcome;
 
-    outcome = follow_path(tree, &tree->top, path + root_n, strlen(path + root_n));
+    outcome = open_top(tree, path, root_n);
     if (outcome != DIRECTORY_FOUND)
         return outcome;
-    if (tree->top.name[0] != '\0')
-        return DIRECTORY_MISSING;
     if (!is_within_roots(tree, tree->top.path))
         return DIRECTORY_OUTSIDE_ROOTS;
 
@@ -410,6 +452,11 @@ void directory_tree_explain(enum directory_outcome outcome, const char *path,
     case DIRECTORY_OUTSIDE_ROOTS:
         s3_error_set(ret_error, S3_E_NO_PERMISSION,
                      "a link in %.600s leads out of the node's --origin-roots; add its target to them", path);
+        break;
+    case DIRECTORY_OUTSIDE_PREFIXES:
+        s3_error_set(ret_error, S3_E_NO_PERMISSION,
+                     "a link in %.600s leads out of the node's --origin-prefixes; use the URL of its target",
+                     path);
         break;
     case DIRECTORY_PRIVATE:
         s3_error_set(ret_error, S3_E_NO_PERMISSION,

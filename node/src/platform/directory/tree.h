@@ -7,7 +7,7 @@
  *
  *   a link in the path of       may lead to
  *   the root                    anywhere, if it belongs to root or to the node's user
- *   the origin's directory      any root
+ *   the origin's directory      any root; but beneath a prefix that caches may open, only such a prefix
  *   a file in that directory    that directory, the Hugging Face repository that has it as a snapshot, or a
  *                               file that this repository shares with the others of its cache */
 #ifndef DIRECTORY_TREE_H
@@ -26,6 +26,7 @@ enum directory_outcome {
     DIRECTORY_NO_ROOT,      /* The root does not exist on this machine. */
     DIRECTORY_FOREIGN_LINK, /* Another user's link is in the path of the root. */
     DIRECTORY_OUTSIDE_ROOTS,
+    DIRECTORY_OUTSIDE_PREFIXES,
     DIRECTORY_OUTSIDE_ORIGIN,
     DIRECTORY_LOOP, /* or a path that links have made too long */
     DIRECTORY_PRIVATE,
@@ -49,6 +50,10 @@ struct directory_tree {
     bool has_root;              /* `root` is known. */
     size_t bounds_n;            /* Links must stay beneath so many bytes of top.path. */
 };
+
+/* Sets the directories in which caches may add origins. They are the roots of `prefixes`, which is copied. Call it once, before
+ * threads start. */
+void directory_tree_configure(const struct directory_access *prefixes);
 
 /* `access` is borrowed. A path that names a file counts as MISSING. tree->top must be closed in any case. */
 enum directory_outcome directory_tree_open(struct directory_tree *tree, const struct directory_access *access,

@@ -1,12 +1,14 @@
 #include "platform/origin/directory.h"
 
 #include "platform/directory/range.h"
+#include "platform/directory/tree.h"
 #include "platform/directory/walk.h"
 #include "platform/http/format.h"
 #include "platform/origin/read.h"
 #include "replica/number.h"
 
 #include <assert.h>
+#include <stdio.h>
 
 #define SCHEME          "file://"
 #define PATIENCE_MS_MIN 10000
@@ -21,8 +23,22 @@ struct directory_client {
 
 static struct directory_access node_access;
 
-void origin_directory_configure(const struct directory_access *access)
+void origin_directory_configure(const struct directory_access *access, const char *prefixes)
 {
+    struct directory_access directories = {0};
+    char url[PATH_MAX];
+
+    for (const char *item = prefixes; item != NULL && *item != '\0'; item += *item == ',') {
+        const size_t n = strcspn(item, ",");
+
+        /* A path that is not canonical is left out, because it covers no URL. */
+        snprintf(url, sizeof url, "%.*s", (int)n, item);
+        if (strncmp(url, SCHEME, strlen(SCHEME)) == 0)
+            (void)directory_access_add_root(&directories, url + strlen(SCHEME));
+        item += n;
+    }
+
+    directory_tree_configure(&directories);
     node_access = *access;
 }
 

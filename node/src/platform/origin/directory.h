@@ -9,7 +9,7 @@
 extern const struct origin_type ORIGIN_TYPE_DIRECTORY;
 
 /* Sets what this process's node may read; by default, nothing. Like the credentials of other types, it is
- * fixed when the process starts. Call it once, before threads start. */
-void origin_directory_configure(const struct directory_access *access);
+ * fixed when the process starts. Call it once, before threads start. `prefixes` is the setting origin_prefixes, or NULL. */
+void origin_directory_configure(const struct directory_access *access, const char *prefixes);
 
 #endif

@@ -56,18 +56,35 @@ static void name_self(const struct node_api *api, char ret_name[GOSSIP_NAME_MAX 
     snprintf(ret_name, GOSSIP_NAME_MAX + 1, "%s", self.name);
 }
 
+/* Returns the URL that --origin-prefixes must cover. The volume of a single file has the file's directory as its origin, and
+ * follows links within all of it. The cache may also be wrong that the URL is a file, so that directory must be allowed. */
+static struct origin_word find_needed_prefix(const struct gossip_origin_petition *petition)
+{
+    struct origin_word word;
+
+    if (petition->is_object && gossip_origin_kind_of(petition->url) == GOSSIP_ORIGIN_DIRECTORY) {
+        const bool has_parent = origin_word_parent(petition->url, &word);
+        assert(has_parent); /* is_canonical has checked that. */
+        return word;
+    }
+
+    word = (struct origin_word){0};
+    snprintf(word.url, sizeof word.url, "%s", petition->url);
+    return word;
+}
+
 /* The remedy comes first, because a long reason is cut. */
 static void refuse_private(struct deciding *deciding, const char *reason)
 {
     const char *listed = node_get_config(deciding->api->node)->origin_prefixes;
-    const char *url = deciding->petition.url;
-    char name[GOSSIP_NAME_MAX + 1], list[LIST_SHOWN + 1 + GOSSIP_ORIGIN_URL_MAX + 1];
+    const struct origin_word needed = find_needed_prefix(&deciding->petition);
+    char name[GOSSIP_NAME_MAX + 1], list[LIST_SHOWN + 1 + sizeof needed.url];
 
     if (listed == NULL || listed[0] == '\0')
-        snprintf(list, sizeof list, "%s", url);
+        snprintf(list, sizeof list, "%s", needed.url);
     else
         snprintf(list, sizeof list, "%.*s,%s", LIST_SHOWN, strlen(listed) <= LIST_SHOWN ? listed : "...",
-                 url);
+                 needed.url);
 
     name_self(deciding->api, name);
     deciding->ruling.code = REPLICA_E_DENIED;
@@ -76,6 +93,13 @@ static void refuse_private(struct deciding *deciding, const char *reason)
         "a cache may add only public sources; to allow this one, run `remora up --origin-prefixes %s` on the "
         "storage node %s. %s",
         node_quote_path(list).text, name, reason);
+}
+
+static bool is_allowed(const struct node_api *api, const struct gossip_origin_petition *petition)
+{
+    const struct origin_word needed = find_needed_prefix(petition);
+
+    return origin_prefixes_cover(node_get_config(api->node)->origin_prefixes, needed.url);
 }
 
 static int locate_origin(struct api_call *call)
@@ -111,7 +135,7 @@ static void start_trial(struct deciding *deciding)
     node_origin_lister_start(&deciding->trial, &(struct replica_id){{0}}, &deciding->origin, "", "");
 }
 
-/* Leaves the ruling open if the source is public. */
+/* Sets the ruling unless the source is public. */
 static void judge_trial(struct deciding *deciding)
 {
     const struct node_origin_lister *trial = &deciding->trial;
@@ -134,7 +158,8 @@ static void judge_trial(struct deciding *deciding)
     }
 }
 
-/* Leaves the ruling open if the cache may have the volume, which is then to be as anonymous as deciding->origin. */
+/* Sets the ruling if the cache may not have the volume. Otherwise its code stays REPLICA_E_AGAIN, and origin.is_anonymous says
+ * whether the volume must be read without credentials. */
 static void examine_url(struct api_call *call)
 {
     struct deciding *deciding = call->state;
@@ -144,8 +169,7 @@ static void examine_url(struct api_call *call)
     API_TASK (call) {
         origin->kind = gossip_origin_kind_of(petition->url);
         strcpy(origin->url, petition->url);
-        origin->is_anonymous =
-            !origin_prefixes_cover(node_get_config(api_node(call->api))->origin_prefixes, petition->url);
+        origin->is_anonymous = !is_allowed(call->api, petition);
 
         API_AWAIT(call, api_job(call, locate_origin));
         if (call->code != 0) {
@@ -154,6 +178,8 @@ static void examine_url(struct api_call *call)
                      deciding->error.message);
             return;
         }
+
+        /* The cache's endpoint is only compared, and never contacted. With another one, the cache means other data. */
         if (petition->endpoint[0] != '\0' && strcmp(petition->endpoint, origin->endpoint) != 0) {
             ruling->code = REPLICA_E_REFUSED;
             snprintf(
@@ -163,6 +189,7 @@ static void examine_url(struct api_call *call)
             return;
         }
 
+        /* The operator has allowed this URL, so it needs no trial. */
         if (!origin->is_anonymous)
             return;
         if (!can_be_public(origin)) {
@@ -291,6 +318,7 @@ static bool is_canonical(const struct gossip_origin_petition *petition)
     return !petition->is_object || origin_word_parent(petition->url, &parent);
 }
 
+/* Answers at once. While a decision is in progress, the code is REPLICA_E_AGAIN, and the cache repeats its petition. */
 static struct gossip_origin_ruling rule(struct node_api *api, const struct gossip_principal *from,
                                         const struct gossip_origin_petition *petition)
 {
@@ -321,6 +349,7 @@ static struct gossip_origin_ruling rule(struct node_api *api, const struct gossi
     if (ruling.name[0] != '\0' && gossip_control_volume_by_name(control, ruling.name) == NULL)
         return pending;
 
+    /* A name tells a cache that it has created the volume, and must announce or delete it. Only the first petition gets it. */
     if (!replica_id_equal(&petition->id, &deciding->petition.id))
         ruling.name[0] = '\0';
     return ruling;

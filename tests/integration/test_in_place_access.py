@@ -144,6 +144,17 @@ class UrlGrants(unittest.TestCase):
             top = f"{self.cluster.directory}/top"
             self.assertEqual(cache.cli("run", "-v", f"s3://bucket/open:{top}", "--", "cat", f"{top}/f").stdout, b"open")
 
+    def test_a_credential_covers_a_new_volume_at_once(self) -> None:
+        """The cache is asked before its next periodic copy of the registry."""
+        cache = self.cluster.add_cache("granted", key=derive(self.cluster, "granted", "--volume", "s3://bucket/open"))
+        with self.cluster[1].api() as voter, cache.api() as api:
+            for name in "a", "b", "c":
+                volume = voter.call("volume.create", name=name, origin=f"s3://bucket/open/{name}")
+                self.assertEqual(api.call("volume.info", name=name, reload=False)["id"], volume["id"])
+
+        for name in "sibling", "unused":
+            self.assertIn(b"credential may not access", cache.cli("ls", name, check=7).stderr)
+
     def test_a_rule_covers_a_later_volume_of_any_name(self) -> None:
         os.chmod(self.cluster.directory, 0o755)
         program = shutil.copy(remora.REMORA, self.cluster.directory)

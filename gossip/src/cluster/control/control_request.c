@@ -607,7 +607,8 @@ static bool ends_recovery(const struct gossip_control *control, const struct con
         !(proposal->settings.has_history || proposal->settings.has_frees_history))
         return false;
 
-    /* The id decides, because a rename that is not yet applied may give the name to another volume. */
+    /* The id decides, because a rename that is not yet applied may give the name to another volume. The proposer gains nothing
+     * by a false id: set_volume applies the change only if the name and the id belong to the same volume. */
     const struct gossip_volume *volume = gossip_control_volume(control, &proposal->volume);
     return volume == NULL || shortens_history(control, &proposal->settings, volume);
 }
@@ -620,13 +621,28 @@ static bool respects_recovery(const struct gossip_control *control, const struct
            REPLICA_MUTANT(CACHE_ENDS_RECOVERY);
 }
 
-static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal)
+/* `volume` has the proposal's name, or is NULL. */
+static bool may_use_name(const struct gossip_principal *from, const struct control_proposal *proposal,
+                         const struct gossip_volume *volume)
+{
+    if (proposal->kind != CONTROL_LOOKUP)
+        return gossip_principal_may(from, proposal->name, true);
+
+    /* A credential that names a URL covers volumes of any name. An unused name is denied like one that is out of scope, so
+     * the answer does not reveal which names exist. */
+    if (volume != NULL)
+        return gossip_scope_covers(from, volume, false);
+    return gossip_principal_may(from, proposal->name, false);
+}
+
+static bool may_propose(const struct gossip_principal *from, const struct control_proposal *proposal,
+                        const struct gossip_volume *volume)
 {
     if (proposal->kind == CONTROL_DECIDE) /* Only the participants know the id of an undecided attempt. */
         return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
     if ((proposal->features & GOSSIP_FEATURE_DISPOSAL) != 0 && from->role != GOSSIP_ROLE_VOTER)
         return false;
-    return gossip_principal_may(from, proposal->name, proposal->kind != CONTROL_LOOKUP) &&
+    return may_use_name(from, proposal, volume) &&
            control_bucket_may_propose(from, &proposal->settings.bucket) &&
            may_set_safeguards(from, proposal) &&
            (proposal->kind != CONTROL_RENAME || gossip_principal_may(from, proposal->new_name, true));
@@ -663,7 +679,7 @@ static bool admit_proposal(const struct gossip_control *control, const struct go
                                              : gossip_control_volume_by_name(control, proposal->name);
     const char *action =
         proposal->settings.safeguards_off & GOSSIP_SAFEGUARD_AUDIT ? "audit_off" : ACTIONS[proposal->kind];
-    const bool is_permitted = may_propose(from, proposal) && respects_quota(from, proposal, volume) &&
+    const bool is_permitted = may_propose(from, proposal, volume) && respects_quota(from, proposal, volume) &&
                               respects_recovery(control, from, proposal) &&
                               control_origin_may_propose(&control->registry, from, proposal);
     if (volume == NULL || action == NULL)

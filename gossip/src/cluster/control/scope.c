@@ -23,7 +23,8 @@ bool gossip_scope_covers(const struct gossip_principal *principal, const struct 
         return false;
 
     /* A credential has only hashes, so each directory above the origin is tried. No volume's name has a slash, so none is
-     * mistaken for a URL. */
+     * mistaken for a URL. Equal text is enough, because a grant's URL and an origin's URL are both stored in canonical form.
+     * grant_word_covers applies this rule to --allow, and the two must agree. */
     memcpy(url, volume->origin.url, sizeof url);
     for (char *slash = strrchr(url, '/'); slash != NULL; slash = strrchr(url, '/')) {
         if (gossip_principal_may(principal, url, false))

@@ -378,13 +378,15 @@ static int find_volume(struct api_call *call, const char name[GOSSIP_VOLUME_NAME
     if (volume == NULL) {
         if (api_params_await_cluster(call) != 0)
             return REPLICA_E_UNAVAILABLE;
-        if (is_out_of_scope(call, name))
+
+        /* Even a name that the credential lacks is looked up, because a URL in the credential may cover a new volume. */
+        if (!call->looked_up)
+            look_up(call, name);
+        else if (is_out_of_scope(call, name))
             api_call_fail(call, REPLICA_E_DENIED,
                           "this node's credential may not access the volume \"%s\"; give the node one that "
                           "names it, with `remora invite --volume` or the chart's sidecar.volumes",
                           name);
-        else if (!call->looked_up)
-            look_up(call, name);
         else
             fail_no_volume(call, name);
         return REPLICA_E_NOTFOUND;

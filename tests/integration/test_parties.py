@@ -8,6 +8,8 @@ import enum
 import http.client
 import os
 import re
+import shutil
+import subprocess
 import unittest
 from collections.abc import Iterator
 from typing import Any
@@ -215,6 +217,16 @@ class Parties(unittest.TestCase):
         for group in STRANGER, os.getegid():
             with as_user(STRANGER, group), self.assertRaises(PermissionError):
                 voter.api()
+
+    def test_another_user_learns_that_down_was_refused(self) -> None:
+        voter = self.start()
+        os.mkdir(home := f"{self.cluster.directory}/home")
+        os.chown(home, STRANGER, STRANGER)
+
+        result = subprocess.run([shutil.copy(remora.REMORA, home), "down"], env={"HOME": home, "REMORA_SOCKET": voter.socket}, cwd="/",
+                                user=STRANGER, group=STRANGER, extra_groups=[], capture_output=True, check=False)
+        self.assertEqual(result.returncode, 7, result.stderr)
+        self.assertIn(b"may not use the socket", result.stderr)
 
     def test_they_get_nothing_where_a_rule_for_others_opens_the_socket(self) -> None:
         voter = self.start("--allow", RULES)

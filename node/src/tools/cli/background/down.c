@@ -8,6 +8,7 @@
 #include "tools/cli/background/stop.h"
 #include "tools/cli/background/stop_log.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 /* As in other commands, the socket selects the node, which need not be the background node. That node is also
@@ -23,6 +24,22 @@ static pid_t select_node(struct cli *cli, const struct background_state *state, 
     if (socket == NULL || (remembered != NULL && strcmp(socket, remembered) == 0))
         return background_state_find_node(state);
     return 0;
+}
+
+/* A socket that refuses this user may belong to a running node, so the command must not report success. */
+static int check_permission(const char *socket)
+{
+    struct remora *remora = NULL;
+    char *message = NULL;
+    int code = 0;
+
+    const int error = remora_connect(socket, 0, &remora, &message);
+    if (error == REPLICA_E_DENIED)
+        code = cli_fail(cli_exit_of(error), "%s", message != NULL ? message : replica_error_text(error));
+
+    remora_close(&remora);
+    free(message);
+    return code;
 }
 
 static int stop_and_check_buckets(struct cli *cli, const struct background_state *state, pid_t pid,
@@ -60,6 +77,10 @@ static int bring_down(struct cli *cli, const struct background_state *state)
     if (pid == 0 && cli->remora != NULL)
         return cli_fail(CLI_REFUSED, "the node runs in another container; stop it there");
     if (pid == 0) {
+        const int refusal = socket != NULL ? check_permission(socket) : 0;
+        if (refusal != 0)
+            return refusal;
+
         cli_say(cli, "no node is running at %s", socket != NULL ? socket : "this user's socket");
         cli_print_json(cli, FIELDS(field_bool("stopped", false)));
         return CLI_DONE;

@@ -28,7 +28,8 @@ derive() {
     inputs=$({ cat "$ISSUER"; echo "$*"; } | sha256sum | cut -c 1-32)
     call_api "$secret" -o present
     if grep -q "$inputs" present; then
-        echo "$secret is up to date"
+        # The Job does not ask the cluster, so it cannot tell whether the credential has been revoked.
+        echo "$secret keeps its credential; if that is revoked, delete the Secret and run \`helm upgrade\` to derive a new one"
         return
     fi
 

@@ -142,7 +142,8 @@ static mode_t choose_mode(const struct node_api *api)
     if (access.roots[0] != '\0' && access.offers_private && !config->directories.offers_private)
         return 0600;
 
-    /* The CSI driver, whose node has a mount helper, is root without capabilities. It can connect only through the group. */
+    /* The CSI driver, whose node has a mount helper, is root without capabilities. It can connect only through the group.
+     * The group's other members can then connect too, but node_policy_match admits none of them unless the group is trusted. */
     if (node_policy_trusts_group(api->policy) || config->mountd != NULL)
         return 0660;
     return 0600;

@@ -318,7 +318,8 @@ static int check_and_run(struct cli *cli)
     return cli->args.verb->run(cli);
 }
 
-/* How many words belong to the volume of the first one, which is a resolved URL. */
+/* How many leading words belong to the volume of the first one, which is a resolved URL. A plain path belongs to the volume of
+ * the URL before it. */
 static size_t count_same_volume(const char *const *words, size_t n)
 {
     const size_t scheme_n = strlen(MOUNT_WORDS_SCHEME);
@@ -333,7 +334,8 @@ static size_t count_same_volume(const char *const *words, size_t n)
     return n;
 }
 
-/* A command works on one volume, but each object may have its own. */
+/* A command works on one volume, but each object may have its own. The command therefore runs once for each series of adjacent
+ * words in the same volume, which keeps the output in the order of the arguments. The first failure ends it. */
 static int run_for_each_volume(struct cli *cli)
 {
     struct cli_args *args = &cli->args;
@@ -346,7 +348,7 @@ static int run_for_each_volume(struct cli *cli)
     memcpy(words, args->words, n * sizeof *words);
 
     for (size_t done = 0, part_n; done < n && code == 0; done += part_n) {
-        /* The check of the previous part has allocated these. */
+        /* The previous part has left its parsed arguments and its view, which belong to another volume. */
         free(args->urls);
         free(args->volume);
         args->urls = args->volume = NULL;

@@ -26,18 +26,52 @@ def test_two_sources_with_one_name_are_refused(volume):
     volume.copy_files(["a", "b/a"], "out", recursive=True)  # Directories merge.
 
 
-@pytest.mark.parametrize("act", [lambda volume: volume.copy_files(["/d/last"], "best"), lambda volume: volume.copy_from(volume, "d/last", "best"),
-                                 lambda volume: volume.remove_file("d/", recursive=True)])
-def test_an_ignored_draft_is_reported(volume, caplog, act):
+def texts(volume):
+    return {entry.path: volume.open(entry.path).read() for entry in volume.iterdir() if entry.type == remora.FileEntryType.FILE}
+
+
+@pytest.mark.parametrize("act, expected", [
+    (lambda volume: volume.copy_files(["/d/last"], "best"), {"d/last": "new", "best": "new"}),
+    (lambda volume: volume.copy_files(["d"], "e", recursive=True), {"d/last": "new", "e/last": "new", "best": "best"}),
+    (lambda volume: volume.copy_files(["best"], "d/last"), {"d/last": "best", "best": "best"}),
+    (lambda volume: volume.remove_file("d/", recursive=True), {"best": "best"}),
+    (lambda volume: (volume.copy_files(["d/last"], "x"), volume.copy_files(["x"], "best"), volume.remove_file("x")), {"d/last": "new", "best": "new"}),
+], ids=["source", "tree", "target", "removal", "chain"])
+@pytest.mark.parametrize("repeats", [1, 100_000], ids=["inline", "large"])
+def test_copies_and_removals_act_on_drafts_and_are_committed_with_them(volume, act, expected, repeats):
+    other = remora.Volume.from_name(volume.name)
+    before = {"d/last": "old", "best": "best" * repeats}
+    for path, text in before.items():
+        write(volume, path, text)
+    volume.commit()
+
+    write(volume, "d/last", "new" * repeats)
+    act(volume)
+    assert texts(other) == before
+    volume.commit()
+    assert texts(other) == {path: text * repeats for path, text in expected.items()}
+
+
+def test_copies_and_removals_of_other_paths_commit_alone(volume):
+    write(volume, "d/last", "old")
+    volume.commit()
+    write(volume, "d/last-2", "draft")
+    volume.copy_files(["d/last"], "best")
+    volume.remove_file("d/last")
+    volume.discard()
+    assert texts(volume) == {"best": "old"}
+
+
+def test_a_draft_that_copy_from_ignores_is_reported(volume, caplog):
     write(volume, "d/last", "old")
     volume.commit()
     write(volume, "d/last", "new")
-    act(volume)
+    volume.copy_from(volume, "d/last", "best")
     assert "ignores the uncommitted version of d/last" in caplog.text
     volume.commit()
     caplog.clear()
     write(volume, "different", "text")
-    act(volume)
+    volume.copy_from(volume, "d/last", "best")
     assert "ignores" not in caplog.text
     volume.commit()
 

@@ -134,8 +134,8 @@ def copy_from(
     sources = [str(src_paths)] if isinstance(src_paths, (str, os.PathLike)) else [str(path) for path in src_paths]
     if delete and len(sources) != 1:
         raise Invalid(f"`delete` makes the target equal to one source, but {len(sources)} were given")
-    if not isinstance(source, str):
-        source._view.warn_of_drafts_at(sources, "copy_from")
+    if not isinstance(source, str) and (draft := source._view.find_draft(sources)) is not None:
+        _log.warning("%s: copy_from ignores the uncommitted version of %s; call commit() first", source.name, draft)
     with _source(self, source) as origin, contextlib.closing(self._open_view()) as target:
         to = str(dst_path)
         goes_inside = len(sources) > 1 or to.endswith("/") or (not delete and self._is_directory(target, to))

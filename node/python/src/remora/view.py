@@ -250,11 +250,15 @@ class View:
         if writes:
             self._check_refusal()
             self._ask_to_keep(connection, view)
+        paths = [one[key] for one in params.get("entries", [params]) for key in ("path", "to") if key in one] if writes else []
         try:
             return connection.end(connection.begin(method, {"view": view, **params}, descriptors))
+        except OSError:
+            paths = []  # A refused write leaves no draft that later calls would have to follow.
+            raise
         finally:
             if writes:
-                self.count_write(one["path"] for one in params.get("entries", [params]) if "path" in one)
+                self.count_write(paths)
 
     def locate(self, path: str, follow: bool) -> tuple[str, dict[str, Any] | None]:
         """Returns the path without symbolic links, and its entry, or None if the path does not exist. Links among the
@@ -332,15 +336,15 @@ class View:
         warn_of_lost(self.options["volume"], self.commit(automatic=True))
         return True
 
-    def warn_of_drafts_at(self, paths: Iterable[str], action: str) -> None:
-        """Logs that `action`, which uses another view, ignores a draft at or below one of the paths."""
+    def find_draft(self, paths: Iterable[str]) -> str | None:
+        """Returns a path with an uncommitted change that is one of these paths, or lies below or above one."""
         self._leave_to_parent()
         prefixes = tuple(map(_as_prefix, paths))
         with self._lock:
             for path, write in self._drafts.items():
-                if write > self._writes_committed and path.startswith(prefixes):
-                    _log.warning("%s: %s ignores the uncommitted version of %s; call commit() first", self.options["volume"], action, path[:-1])
-                    break
+                if write > self._writes_committed and any(path.startswith(one) or one.startswith(path) for one in prefixes):
+                    return path[:-1]
+        return None
 
     @contextlib.contextmanager
     def committing(self) -> Iterator[tuple[Connection, bytes]]:

@@ -72,7 +72,8 @@ class Volume(MissingInVolume):
     """A handle to a volume, which is accessed through the node on this machine.
 
     Every read sees the latest commit, except inside `hold()`. Other programs see the files that `open` writes after
-    `commit()`, or when the handle or its program has ended. `batch_upload`, `remove_file` and `copy_files` commit by themselves.
+    `commit()`, or when the handle or its program has ended. `batch_upload` commits by itself. So do `remove_file` and `copy_files`,
+    unless their paths contain uncommitted files: they then act on those, and are committed with them.
 
         volume = remora.Volume.from_name("weights", create_if_missing=True)
         with volume.batch_upload() as batch:
@@ -432,8 +433,8 @@ class Volume(MissingInVolume):
 
             volume.remove_file("/run-6", recursive=True)
         """
-        self._view.warn_of_drafts_at([str(path)], "remove_file")
-        self._change("fs.remove", path=str(path), recursive=recursive)
+        with self._changing([path]) as view:
+            view.call("fs.remove", writes=True, path=str(path), recursive=recursive)
 
     @method
     def copy_files(self, src_paths: Sequence[Path], dst_path: Path, recursive: bool = False) -> None:
@@ -442,9 +443,7 @@ class Volume(MissingInVolume):
 
             volume.copy_files(["/best.pt"], "/release.pt")
         """
-        self._view.warn_of_drafts_at(map(str, src_paths), "copy_files")
-        view = self._open_view()
-        try:
+        with self._changing([*src_paths, dst_path]) as view:
             target = str(dst_path).rstrip("/") or "/"
             is_directory = len(src_paths) > 1 or str(dst_path).endswith("/") or self._is_directory(view, target)
             pairs = [(str(path), f"{target}/{PurePosixPath(str(path)).name}" if is_directory else target) for path in src_paths]
@@ -452,9 +451,6 @@ class Volume(MissingInVolume):
             for source, to in pairs:
                 names: dict[str, Any] = {"from": source, "to": to}
                 view.call("fs.copy", writes=True, recursive=recursive, **names)
-            view.commit()
-        finally:
-            view.close()
 
     @staticmethod
     def _is_directory(view: View, path: str) -> bool:
@@ -463,13 +459,21 @@ class Volume(MissingInVolume):
         except FileNotFoundError:
             return False
 
-    def _change(self, verb: str, **params: Any) -> None:
-        view = self._open_view()
-        try:
-            view.call(verb, writes=True, **params)
+    @contextlib.contextmanager
+    def _changing(self, paths: Sequence[Path]) -> Iterator[View]:
+        """Yields the view for a call that copies or removes these paths."""
+        writers.wait_for_dropped_files()
+
+        # Another view would have older data, and the drafts would undo its change. A commit of this view would publish
+        # files that the program may still discard, so the change becomes a draft too.
+        if self._view.find_draft(map(str, paths)) is not None:
+            self._view.refresh()
+            yield self._view
+            return
+
+        with contextlib.closing(self._open_view()) as view:
+            yield view
             view.commit()
-        finally:
-            view.close()
 
     diff = iterator_method(trees.diff)
     restore = method(trees.restore)

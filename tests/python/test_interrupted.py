@@ -1,5 +1,6 @@
 """The closed files of a program that ends before its commit are published, or else kept by the node."""
 import gc
+import gzip
 import json
 import os
 import signal
@@ -97,14 +98,30 @@ def test_an_exit_handler_can_still_write_or_discard(volume):
     assert (volume.open("f").read(), volume.open("g").read()) == ("checkpoint", "late")
 
 
-def test_an_exit_completes_a_log_and_replaces_no_file_by_an_unfinished_one(volume):
-    with volume.open("model", "w") as file:
-        file.write("good")
-    volume.commit()
+OPEN_FILES = "log, model = result.open('log', 'a'), result.open('model', 'w'); log.write('line'); model.write('new')"
 
-    logged = run(volume, "return volume", "log, model = result.open('log', 'a'), result.open('model', 'w'); log.write('line'); model.write('half')")
+
+def test_an_exit_closes_the_open_files_and_their_wrappers(volume):
+    wrapped = "import gzip; packed = gzip.open(result.open('packed', 'wb'), 'wt'); packed.write('text')"
+    assert run(volume, "return volume", f"{OPEN_FILES}; {wrapped}") == ""
+    assert [volume.open(name).read() for name in ("f", "log", "model")] == ["checkpoint", "line", "new"]
+    assert gzip.decompress(volume.open("packed", "rb").read()) == b"text"
+
+
+def test_an_exit_does_not_publish_a_file_that_another_thread_is_saving(volume):
+    logged = run(volume, "return volume", """
+import threading
+begun = threading.Event()
+def save():
+    with result.open("model", "w") as file:
+        file.write("half")
+        begun.set()
+        threading.Event().wait()
+threading.Thread(target=save, daemon=True).start()
+begun.wait()
+""")
     assert "/model is not published" in logged
-    assert [volume.open(name).read() for name in ("f", "log", "model")] == ["checkpoint", "line", "good"]
+    assert [entry.path for entry in volume.listdir()] == ["f"]
 
 
 def test_an_exit_replaces_no_later_save(volume):

@@ -26,28 +26,27 @@ def _is_open_here(file: Any) -> bool:
     return bool(file.is_outermost and not file.closed and file.binary.pid == os.getpid())
 
 
-def _end_files(view: View) -> bool:
-    """Deals with the files that the program has left open. Returns whether the view may be committed."""
+def _end_files(view: View, has_crashed: bool) -> None:
+    """Closes the files that the program has left open, as Python does with local files."""
     unclosed = [(weakref.ref(file), file.binary.destination) for file in _files[view] if _is_open_here(file)]
 
     for reference, destination in unclosed:
-        # A new file is not in the view yet. A signal handler may have ended the program in the middle of it.
-        if not destination.mode.in_place:
-            _log.warning("%s is not published: the program ended before closing it", destination)
+        # The exception may have interrupted a save. A file that is modified in place has some of its writes in the view
+        # already, so it needs the buffered ones too.
+        if has_crashed and not destination.mode.in_place:
+            _log.warning("%s is not published: the program failed before closing it", destination)
             continue
 
-        # The view already has some of this file's writes, so it needs the buffered ones too.
         try:
             force_close(reference)
         except (UnknownWrapper, OSError) as problem:
-            _log.warning("%s cannot be closed: %s", destination, problem)
-            return False
-    return True
+            result = "lacks its last writes" if destination.mode.in_place else "is not published"
+            _log.warning("%s %s, because it cannot be closed: %s", destination, result, problem)
 
 
 def _end_all(has_crashed: bool) -> None:
     wait_for_dropped_files()
 
-    # After an uncaught exception, the files may be only a part of the program's result.
     for view in list(_files):
-        view.end_drafts(commits=not has_crashed and _end_files(view))
+        _end_files(view, has_crashed)
+        view.end_drafts(commits=not has_crashed)

@@ -18,7 +18,7 @@ def open_file(volume, directory, path, mode):
 def save(volume, directory, path, state):
     """Publishes a file. If the program is killed meanwhile, the previous version stays."""
     if directory is None:
-        with volume.open(path, "wb") as file:  # Only the commit below publishes it.
+        with volume.open(path, "wb") as file:  # It replaces the previous version only when it is closed.
             torch.save(state, file)
     else:
         torch.save(state, os.path.join(directory, path + ".tmp"))

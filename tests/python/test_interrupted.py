@@ -1,4 +1,4 @@
-"""The closed files of a program that ends before its commit are published, or else kept by the node."""
+"""The closed files of a program that ends before its commit are published, unless they are only valid together."""
 import gc
 import gzip
 import json
@@ -14,6 +14,9 @@ import remora
 
 HANDLER = "signal.signal(signal.SIGTERM, lambda *_: sys.exit(143)); "
 TERMINATE = "os.kill(os.getpid(), signal.SIGTERM); signal.pause()"
+KILL = "os.kill(os.getpid(), signal.SIGKILL)"
+OPEN_FILES = "log, model = result.open('log', 'a'), result.open('model', 'w'); log.write('line'); model.write('new')"
+IN_HOLD = "with volume.hold(): volume.open('g', 'w').close(); "
 
 
 def run_program(program):
@@ -46,13 +49,83 @@ def await_kept(node, volume):
     return label
 
 
+def committed(node, volume):
+    """Unlike a new handle, the command does not publish any leftovers itself."""
+    return node.cli("ls", volume.name).stdout.decode().split()
+
+
+@pytest.mark.parametrize("ending", [TERMINATE, KILL, IN_HOLD + "volume.remove_file('g')\n    " + KILL], ids=["sigterm", "sigkill", "after-hold"])
+def test_the_node_publishes_the_files_of_a_killed_program(node, volume, ending):
+    run(volume, ending)
+    nodes.wait_for("the file is published", lambda: committed(node, volume) == ["f"])
+    assert volume.open("f").read() == "checkpoint"
+    nodes.wait_for("the view is closed", lambda: not kept(node, volume))
+
+
+def test_a_retry_finds_them_at_once(volume):
+    run(volume, KILL)
+    assert volume.open("f").read() == "checkpoint"
+
+
+def test_they_replace_no_later_save(volume):
+    later = "import time; time.sleep(0.01); other = remora.Volume.from_name(result.name); other.open('f', 'w').write('later'); other.commit()"
+    run(volume, "return volume", f"{later}; {KILL}")
+    texts = {entry.path.partition("-")[0]: volume.open(entry.path).read() for entry in volume.iterdir() if entry.path.split("/")[-1] == "f"}
+    assert texts == {"f": "later", "lost+found": "checkpoint"}
+
+
+def test_a_commit_after_a_pool_publishes_the_files_of_its_workers(node, volume):
+    assert run_program(f"""
+import multiprocessing, remora
+volume = remora.Volume.from_name({volume.name!r})
+def work(name):
+    with volume.open(f"parts/{{name}}", "w") as file:
+        file.write(name)
+volume.listdir()
+for count in range(1, 6):
+    with multiprocessing.get_context("fork").Pool(2) as pool:
+        pool.map(work, [f"a{{count}}", f"b{{count}}"])
+    volume.commit()
+    assert len(volume.listdir("parts")) == 2 * count
+""") == ""
+    assert committed(node, volume) == ["parts"]
+
+
+def test_an_uncaught_exception_publishes_them_but_no_unfinished_save(node, volume):
+    logged = run(volume, "return volume", f"{OPEN_FILES}; raise RuntimeError")
+    assert "/model is not published" in logged and "keeps" not in logged
+    assert committed(node, volume) == ["f", "log"]
+    assert volume.open("log").read() == "line"
+
+
+@pytest.mark.parametrize("block", ["contextlib.nullcontext()", "volume.hold()"])
+def test_a_refused_file_is_not_said_to_be_kept(volume, block):
+    volume.configure(quota=100_000)
+    logged = run_program(f"""
+import contextlib, remora
+volume = remora.Volume.from_name({volume.name!r})
+with {block}, volume.open("big", "wb") as file:
+    file.write(b"x" * 500_000)
+""")
+    assert "quota" in logged.splitlines()[-1] and "since the last commit" not in logged
+    assert volume.listdir() == []
+
+
+def test_a_rank_that_is_killed_publishes_no_part_of_its_next_group_commit(node, volume):
+    run(volume, f"volume.commit(group='g', size=1, rank=0); volume.open('shard', 'w').close(); {KILL}")
+    label = await_kept(node, volume)
+    volume.commit()
+    assert committed(node, volume) == ["f"]
+    node.cli("discard", volume.name, "--label", label, "--yes")
+
+
 @pytest.mark.parametrize("ending, after, warns", [
-    (TERMINATE, "", False),
-    ("os.kill(os.getpid(), signal.SIGKILL)", "", False),
-    ("raise RuntimeError", "", True),
+    (IN_HOLD + TERMINATE, "", False),
+    (IN_HOLD + KILL, "", False),
+    (IN_HOLD + "raise RuntimeError", "", True),
     ("import contextlib\n    with contextlib.suppress(OSError): volume.commit(group='g', size=2, rank=0, timeout=0.1)", "", True),
 ], ids=["sigterm", "sigkill", "exception", "failed-group"])
-def test_the_files_can_be_published_later(node, volume, ending, after, warns):
+def test_a_set_of_files_waits_for_an_explicit_commit(node, volume, ending, after, warns):
     logged = run(volume, ending, after)
     label = await_kept(node, volume)
     assert (f"`remora commit {volume.name} --label {label}`" in logged) == warns
@@ -96,9 +169,6 @@ def test_an_exit_handler_can_still_write_or_discard(volume):
 
     run(volume, "return volume", "import atexit; atexit.register(lambda: result.open('g', 'w').write('late'))")
     assert (volume.open("f").read(), volume.open("g").read()) == ("checkpoint", "late")
-
-
-OPEN_FILES = "log, model = result.open('log', 'a'), result.open('model', 'w'); log.write('line'); model.write('new')"
 
 
 def test_an_exit_closes_the_open_files_and_their_wrappers(volume):
@@ -147,7 +217,7 @@ def test_the_collector_drops_a_handle_during_a_request(volume, monkeypatch):
 
 
 def test_a_resumed_view_outlives_its_commit(node, volume):
-    run(volume, TERMINATE)
+    run(volume, IN_HOLD + TERMINATE)
     label = await_kept(node, volume)
     with node.api() as api:
         for _ in range(2):
@@ -167,14 +237,14 @@ def test_one_volume_gets_only_its_share_and_its_programs_are_told(monkeypatch):
         labels = [api.call("view.keep", view=view)["label"] for view in views]
         assert labels.index("") == 768
         assert api.call("view.keep", view=views[0])["label"] == labels[0]
-        logged = run(full, "raise RuntimeError")
-        assert "will not keep" in logged and "are discarded" in logged and "keep_limit" in node.tail()
-        run(other, TERMINATE)
+        logged = run(full, KILL)
+        assert "will not keep" in logged and "keep_limit" in node.tail()
+        run(other, IN_HOLD + TERMINATE)
         await_kept(node, other)
 
 
 def test_they_are_reported_until_they_are_discarded(node, volume):
-    assert "earlier programs" not in run(volume, TERMINATE)
+    assert "earlier programs" not in run(volume, IN_HOLD + TERMINATE)
     label = await_kept(node, volume)
     assert label in [one["label"] for one in json.loads(node.cli("discard", "--json").stdout)["drafts"]]
     assert f"--label {label}" in node.cli("doctor").stdout.decode()
@@ -187,7 +257,7 @@ def test_they_are_reported_until_they_are_discarded(node, volume):
 def test_nothing_is_left_of_other_programs(node, volume, ending):
     run(volume, ending)
     other = remora.Volume.from_name(volume.name + "-killed", create_if_missing=True)
-    run(other, TERMINATE)
+    run(other, IN_HOLD + TERMINATE)
     node.cli("discard", other.name, "--label", await_kept(node, other), "--yes")  # By now the node has seen both end.
     assert kept(node, volume) == []
 
@@ -198,5 +268,6 @@ def test_they_outlive_a_node_that_dies_with_the_program(monkeypatch):
         volume = remora.Volume.from_name("v", create_if_missing=True)
         run(volume, f"os.kill({node.process.pid}, {signal.SIGKILL:d}); {TERMINATE}")
         node.process.wait()
-        node.start().cli("commit", "v", "--label", await_kept(node, volume))
+        node.start()
+        nodes.wait_for("the file is published", lambda: committed(node, volume) == ["f"])
         assert volume.open("f").read() == "checkpoint"

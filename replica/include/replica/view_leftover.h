@@ -36,6 +36,9 @@ struct replica_view_leftover {
 /* Declares the view's present changes to be leftovers, also between steps. With has_last_commit the writer has ended gracefully, and
  * its last commit follows. That has no effect if the view is shared. */
 void replica_view_leftover_mark(struct replica_view *view, bool has_last_commit);
+/* Turns on automatic commits (REPLICA_VIEW_AUTO) for a view whose writer is gone, and whose changes are independent of each
+ * other. It sets no mark, so a conflict affects only its own file, and two such views can create the same directory. */
+void replica_view_leftover_publish(struct replica_view *view, struct replica_kv_batch *log);
 /* A new writer takes the view over. Its changes are kept apart from the leftovers, and the mark survives a restart. */
 void replica_view_leftover_inherit(struct replica_view *view, struct replica_kv_batch *log);
 /* Makes the mark survive a restart. */

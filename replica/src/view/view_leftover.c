@@ -88,6 +88,14 @@ void replica_view_leftover_mark(struct replica_view *view, bool has_last_commit)
                              view->info.dirty > 0 ? view->generations.newest : view->frozen.high);
 }
 
+void replica_view_leftover_publish(struct replica_view *view, struct replica_kv_batch *log)
+{
+    assert((view->info.options.flags & (REPLICA_VIEW_PRIVATE | REPLICA_VIEW_READ_ONLY)) == 0);
+
+    view->info.options.flags |= REPLICA_VIEW_AUTO;
+    view_save(view, log);
+}
+
 /* The mark covers all generations if the view was shared when it was marked. */
 static void bound_mark(struct replica_view *view)
 {

@@ -12,8 +12,7 @@ import logging
 import os
 
 from .commits import warn_of_commit
-from .mounts import list_views
-from .view import call
+from .view import call, list_views
 
 _log = logging.getLogger("remora")
 _views: dict[bytes, tuple[str, str]] = {}  # The socket and the volume of each view.

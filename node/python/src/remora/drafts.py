@@ -49,4 +49,4 @@ def _end_all(has_crashed: bool) -> None:
 
     for view in list(_files):
         _end_files(view, has_crashed)
-        view.end_drafts(commits=not has_crashed)
+        view.end_drafts(commits=True, has_crashed=has_crashed)

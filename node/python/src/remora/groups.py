@@ -13,7 +13,7 @@ from . import mounts, writers
 from .commits import warn_of_commit
 from .connection import Connection
 from .errors import Error, Gone, Indeterminate, Invalid, Unavailable
-from .view import View, call, connection_to
+from .view import View, call, connection_to, list_views
 
 TIMEOUT_MS = 600_000  # The node's default.
 TIMEOUT_S_MAX = 1_000_000  # The command line has the same limit.
@@ -82,6 +82,8 @@ def _await_restart(socket_path: str, old: Connection, deadline: float) -> Connec
 def _commit_own(own: View, params: dict[str, Any]) -> dict[str, Any]:
     """The handle reloads its view itself, because it must tell its open files."""
     own.require_writable()
+    own.is_rank = True
+    own.update_withholding()
     with own.committing() as (connection, view):
         answer = _arrive(connection, view, {**params, "reload": False})
     try:
@@ -99,7 +101,7 @@ def _choose_mount(own: View, volume: str) -> bytes | None:
     """A rank has one view. Returns the mount that is this rank's, or None if the handle's own view is."""
     views = mounts.views_seen(own.socket_path, volume, writable=True)
     if len(views) + own.has_drafts > 1:
-        changed = {view["view"] for view in mounts.list_views(own.socket_path, volume) if view["dirty"]}
+        changed = {view["view"] for view in list_views(own.socket_path, volume) if view["dirty"]}
         views = [view for view in views if view in changed] or ([] if own.has_drafts else views[:1])
     if len(views) + own.has_drafts > 1:
         raise Invalid(

@@ -18,7 +18,7 @@ from collections.abc import Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, wait
 from typing import Any, NamedTuple
 
-from .view import call
+from .view import call, list_views
 
 PROBE_S = 5.0  # How long a mount that may be unrelated has to answer.
 _TYPE = "fuse.remora"
@@ -96,16 +96,6 @@ def _probe(mount: _Mount, is_known: bool) -> Future[bytes]:
 
     threading.Thread(target=run, name="remora-probe", daemon=True).start()
     return result
-
-
-def list_views(socket_path: str, volume: str) -> list[dict[str, Any]]:
-    """Returns all pages of view.list."""
-    views: list[dict[str, Any]] = []
-    while True:
-        answer = call(socket_path, "view.list", volume=volume, **({"after": views[-1]["view"]} if views else {}))
-        views += answer["views"]
-        if not answer.get("more") or not answer["views"]:
-            return views
 
 
 def _mountable_views(socket_path: str, volume: str, writable: bool) -> set[bytes]:

@@ -25,7 +25,8 @@ from . import dependents, detached, fusermount, pending
 from .commits import describe_conflict, warn_of_commit
 from .connection import Connection
 from .errors import Conflict, Error
-from .mounts import device_at, list_views, view_at
+from .mounts import device_at, view_at
+from .view import list_views
 
 RETRY_S = 0.01
 BUSY_S = 600.0  # How long another worker may take to mount or unmount, apart from its commit.

@@ -3,8 +3,9 @@
 A view ends with its connection. After a restart of the node, or in a forked child, the next call opens a new view. A
 restart takes the uncommitted changes from the handle, and the next call reports that once.
 
-The drafts of a watched view are committed when the view is dropped or its program exits (drafts.py). The node keeps them
-if the connection ends before that (view.keep), as when the program is killed.
+The drafts of a watched view are committed when the view is dropped or its program exits (drafts.py). If the connection
+ends before that, as when the program is killed, the node publishes them (view.keep). Drafts that are only
+valid together are *withheld*: after a kill or an uncaught exception they wait for an explicit commit.
 """
 
 from __future__ import annotations
@@ -88,6 +89,38 @@ def list_volumes(socket_path: str) -> list[dict[str, Any]]:
             return volumes
 
 
+def list_views(socket_path: str, volume: str, **params: Any) -> list[dict[str, Any]]:
+    """Returns all pages of view.list."""
+    views: list[dict[str, Any]] = []
+    while True:
+        answer = call(socket_path, "view.list", volume=volume, **params, **({"after": views[-1]["view"]} if views else {}))
+        views += answer["views"]
+        if not answer.get("more") or not answer["views"]:
+            return views
+
+
+def publish_leftovers(socket_path: str, volume: str) -> bool:
+    """Awaits the commits that the node would make in the background for programs that have ended. Returns whether it
+    keeps other changes, which need an explicit commit."""
+    kept = [view for view in list_views(socket_path, volume, await_kept=True) if view["kept"] and (view["dirty"] or view["pending"])]
+
+    for view in filter(lambda view: view["auto"], kept):
+        try:
+            answer = call(socket_path, "view.commit", view=view["view"], automatic=True)
+        except FileNotFoundError:  # The node has just published and closed it.
+            continue
+        except OSError as problem:  # Another program's files must not block this program for good.
+            _log.warning("%s: the files of a program that has ended are not published yet: %s", volume, problem)
+            continue
+
+        # After a restart of the node, a conflict sets all files of the view aside.
+        warn_of_lost(volume, answer)
+        if directory := answer.get("set_aside") or answer.get("logs_set_aside"):
+            _log.warning("%s: files of a program that has ended conflict with newer work, and are in /%s", volume, directory)
+
+    return not all(view["auto"] for view in kept)
+
+
 def _as_prefix(path: str) -> str:
     return "".join(f"{name}/" for name in path.split("/") if name not in ("", "."))
 
@@ -99,6 +132,8 @@ class View:
     def __init__(self, socket_path: str, **options: Any) -> None:
         self.socket_path = socket_path
         self.held = False
+        self.is_rank = False  # It has made a group commit, so its drafts are only a part of the next one.
+        self._is_withheld = False  # The node has been told so (view.hold).
         self.serves_one_file = False  # Its reader checks the file in a new view, so a reopening need not end the hold.
         self.options = options
         self._lock = threading.RLock()
@@ -182,7 +217,7 @@ class View:
                 raise Unavailable(f"{self.options['volume']}: the node was restarted, and {what}{kept}")
             connection = connection_to(self.socket_path)
             self.changed.truncated |= self._id != b""  # A new view does not know what the last one showed.
-            self._id, self._label = self._open(connection), None
+            self._id, self._label, self._is_withheld = self._open(connection), None, False
             self._connection = connection
             return connection, self._id
 
@@ -196,11 +231,20 @@ class View:
             opened, _ = connection.end(connection.begin("view.open", {**self.options, "read_only": True}))
         self._refusal = refusal
         self._requires_encryption = opened.get("require_encryption", False)
-        if self._is_watched and opened.get("kept") and (self.socket_path, self.options["volume"]) not in _mentioned:
-            _mentioned.add((self.socket_path, self.options["volume"]))
-            _log.warning("%s: this node keeps unpublished files of earlier programs, which this program does not see; "
-                         "`remora discard` lists them", self.options["volume"])
+        if self._is_watched and opened.get("kept"):
+            self._inherit(connection, opened["view"])
         return bytes(opened["view"])
+
+    def _inherit(self, connection: Connection, view: bytes) -> None:
+        """A retry must find the checkpoint that its killed predecessor had closed."""
+        volume = self.options["volume"]
+        has_others = publish_leftovers(self.socket_path, volume)
+        connection.end(connection.begin("view.reload", {"view": view, "mode": "local"}))
+
+        if has_others and (self.socket_path, volume) not in _mentioned:
+            _mentioned.add((self.socket_path, volume))
+            _log.warning("%s: this node keeps unpublished files of earlier programs, which this program does not see; "
+                         "`remora discard` lists them", volume)
 
     def _ask_to_keep(self, connection: Connection, view: bytes) -> None:
         # An ephemeral volume ends with its program, in whichever process the handle is.
@@ -209,6 +253,15 @@ class View:
             if not self._label:
                 _log.warning("%s: the node will not keep this program's uncommitted files if it fails, because it keeps too "
                              "many others; `remora discard` lists them", self.options["volume"])
+
+    def update_withholding(self) -> None:
+        """Tells the node whether it may publish the drafts if this program fails."""
+        self._leave_to_parent()
+        with self._lock:
+            withholds = self.held or self.is_rank
+            if self._connection is not None and self._is_open() and self._label and withholds != self._is_withheld:
+                self._connection.end(self._connection.begin("view.hold", {"view": self._id, "hold": withholds}))
+                self._is_withheld = withholds
 
     def requires_encryption(self) -> bool:
         """Whether the volume required encrypted storage when the view was opened."""
@@ -250,6 +303,7 @@ class View:
         if writes:
             self._check_refusal()
             self._ask_to_keep(connection, view)
+            self.update_withholding()
         paths = [one[key] for one in params.get("entries", [params]) for key in ("path", "to") if key in one] if writes else []
         try:
             return connection.end(connection.begin(method, {"view": view, **params}, descriptors))
@@ -305,10 +359,12 @@ class View:
         return self._is_watched and self.has_drafts and self._pid == os.getpid()
 
     def _advice(self) -> str:
+        if not self._is_withheld:
+            return "it publishes them as soon as it can, unless they would replace newer work"
         which = f"{self.options['volume']} --label {self._label}"
         return f"`remora commit {which}` publishes them, and `remora discard {which}` drops them"
 
-    def end_drafts(self, commits: bool) -> None:
+    def end_drafts(self, commits: bool, has_crashed: bool = False) -> None:
         """The program can no longer commit. If this call does not either, it says what becomes of the drafts."""
         if not self._has_unreported_drafts():
             return
@@ -316,25 +372,36 @@ class View:
         self._is_watched, self._is_kept = False, bool(self._label)
 
         try:
-            if commits and self._commit_last():
+            if commits and self._commit_last(has_crashed):
                 self._is_kept = False
                 return
         except OSError as problem:
             _log.error("%s: the final commit has failed: %s", volume, problem)
 
         if self._label:
-            _log.warning("%s: files that were written since the last commit() are kept on this node: %s", volume, self._advice())
+            _log.warning("%s: the node keeps the files that were written since the last commit(): %s", volume, self._advice())
         else:
             _log.warning("%s: files that were written since the last commit() are discarded", volume)
 
-    def _commit_last(self) -> bool:
-        # A restart of the node has taken the drafts, and those of a failed group or conditional commit need an explicit one.
-        if not self._is_open() or self.call("view.group_state")[0]["fragment"]:
+    def _commit_last(self, has_crashed: bool) -> bool:
+        """Returns whether no drafts remain."""
+        if not self._is_open():  # A restart of the node has taken them.
             return False
+
+        # The drafts of a failed group or conditional commit need an explicit one, however the program ends.
+        is_fragment = self.call("view.group_state")[0]["fragment"]
+        self._is_withheld |= is_fragment
+        if is_fragment or (has_crashed and self._is_withheld):
+            return not self._has_changes()
 
         # Nobody has asked for this commit, so it overrides no newer work, and nobody reads its result.
         warn_of_lost(self.options["volume"], self.commit(automatic=True))
         return True
+
+    def _has_changes(self) -> bool:
+        """`has_drafts` also counts the writes that the node has refused."""
+        views = list_views(self.socket_path, self.options["volume"])
+        return any(view["view"] == self._id and (view["dirty"] or view["pending"]) for view in views)
 
     def find_draft(self, paths: Iterable[str]) -> str | None:
         """Returns a path with an uncommitted change that is one of these paths, or lies below or above one."""

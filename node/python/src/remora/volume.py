@@ -30,7 +30,7 @@ from .shutdown import committing_at_exit
 from .tags import at, check_version, delete_tag, tag, tags, volume_of
 from .twin import Call, iterator_method, method
 from .upload import BatchUpload
-from .view import LIST_MAX, View, call, list_volumes
+from .view import LIST_MAX, View, call, list_volumes, publish_leftovers
 
 Path = Union[str, PurePosixPath]
 
@@ -204,6 +204,9 @@ class Volume(MissingInVolume):
         if not mounted:
             warn_of_unused()
 
+        # A pool terminates its workers at its end, and this program's own files may refer to theirs.
+        publish_leftovers(self._socket, self.name)
+
         # The open files of earlier blocks are no part of the work that a condition protects.
         earlier = set() if if_unchanged else set(detached.find(self._socket, self.name)) - set(mounted)
         answers = []
@@ -264,7 +267,7 @@ class Volume(MissingInVolume):
     @contextlib.contextmanager
     def hold(self) -> Iterator[Volume]:
         """Keeps a set of files consistent. Inside the block, background commits are suspended and all calls read the
-        same commit.
+        same commit. If the program fails in the block, the files that it has written with `open` wait for an explicit commit.
 
             with volume.hold():
                 index = volume.open("index.json").read()
@@ -280,6 +283,9 @@ class Volume(MissingInVolume):
             self._view.held = True
             held.callback(setattr, self._view, "held", False)
             yield self
+
+        # After an exception the set of files may be incomplete, so it stays withheld until the next write.
+        self._view.update_withholding()
 
     # Reading
 
@@ -592,6 +598,7 @@ class Volume(MissingInVolume):
     @method
     def free_history(self) -> int:
         """Frees the history on all storage nodes now, like `remora volume gc --history`, and returns the bytes freed per storage node.
+        The node needs a full credential.
 
             print(volume.free_history(), "bytes freed")
         """

@@ -127,7 +127,7 @@ static void pack_view(struct api_pack *out, const struct gossip_control *control
     api_pack_bool(out, "pending", info->commit != REPLICA_COMMIT_NONE);
 }
 
-void api_view_list(struct api_call *call)
+static void list_views(struct api_call *call)
 {
     const struct replica_view_options *rescue = api_rescue_find(call);
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
@@ -165,6 +165,18 @@ void api_view_list(struct api_call *call)
         api_pack_end(&call->page);
     }
     api_call_reply_page(call, "views", at < replica_view_table_count(views));
+}
+
+void api_view_list(struct api_call *call)
+{
+    bool awaits_kept = false;
+    API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("await_kept", &awaits_kept)) != 0)
+            return;
+        if (awaits_kept)
+            API_AWAIT(call, api_task_call(call, api_view_keep_await));
+        list_views(call);
+    }
 }
 
 /* view.reload */

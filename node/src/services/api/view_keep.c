@@ -5,6 +5,7 @@
 #include "replica/fair_share.h"
 #include "replica/number.h"
 #include "replica/plural.h"
+#include "replica/view_leftover.h"
 #include "services/api/api_internal.h"
 #include "services/api/fs.h"
 
@@ -16,6 +17,7 @@
 #define KEPT_MAX   (REPLICA_VIEWS_MAX / 4) /* A program that crashes in a loop must not use up all views. */
 /* A user gets more than one volume does, which leaves places for the user's other volumes. */
 #define USER_FACTOR 7
+#define POLL_MS     1 /* Keeping a view takes one write to the store. */
 
 static void format_label(const struct replica_id *view, char ret_label[LABEL_SIZE])
 {
@@ -122,12 +124,42 @@ int api_view_keep_edit(void *context, struct replica_view *view, struct replica_
     const struct replica_view_info *info = replica_view_info(view);
     const char *volume = volume_name(context, info);
     char label[LABEL_SIZE];
+
     format_label(&info->options.id, label);
+    const int rv = replica_view_relabel(view, label, false, log);
+    if (rv != 0)
+        return rv;
+
+    /* Each change is complete by itself, unless the program has declared them to be one set. */
+    if ((info->options.flags & (REPLICA_VIEW_HELD | REPLICA_VIEW_FRAGMENT)) == 0) {
+        replica_view_leftover_publish(view, log);
+        return 0;
+    }
+
     node_log(NODE_LOG_WARNING, "changes_kept",
              "volume=%s label=%s paths=%llu text=\"a program has ended without a commit; `remora commit %s "
              "--label %s` publishes its changes, and `remora discard` drops them\"",
              volume, label, (unsigned long long)info->dirty, volume, label);
-    return replica_view_relabel(view, label, false, log);
+    return 0;
+}
+
+static bool is_keeping(const struct node_api *api)
+{
+    REPLICA_LIST_EACH (const struct api_errand, errand, &api->errands, link)
+        if (errand->kind == API_ERRAND_KEEP)
+            return true;
+    return false;
+}
+
+void api_view_keep_await(struct api_call *call)
+{
+    API_TASK (call) {
+        /* The loop may have learned of this request and of a connection's end at once, in either order. */
+        API_AWAIT(call, api_task_sleep(call, 0));
+
+        while (is_keeping(call->api))
+            API_AWAIT(call, api_task_sleep(call, POLL_MS));
+    }
 }
 
 bool api_view_keep_is_spent(const struct node_api *api, const struct replica_view_info *info)
@@ -154,8 +186,15 @@ size_t api_view_keep_count(const struct api_call *call, const struct replica_id 
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view *view = replica_view_table_at(views, i);
         const struct replica_view_info *info = replica_view_info(view);
-        n += is_waiting(call, info) && replica_id_equal(&info->options.volume, volume) &&
-             api_view_owner_allows(call, view);
+        if (!replica_id_equal(&info->options.volume, volume))
+            continue;
+
+        /* Its program has just ended, and the edit that keeps it is still to come. */
+        const bool is_due = (info->options.flags & REPLICA_VIEW_PRIVATE) && api_view_keep_is_due(info) &&
+                            info->options.uid == call->uid &&
+                            !api_view_owner_exists(call->api, &info->options.id);
+        if (is_due || (is_waiting(call, info) && api_view_owner_allows(call, view)))
+            n++;
     }
     return n;
 }

@@ -95,12 +95,12 @@ static void log_aside(const struct node_mounts *mounts, const struct replica_vie
     if (leftover->files_n > 0)
         advice =
             "; its files are kept in that directory: compare them with the originals, and then delete it";
-    node_log(
-        NODE_LOG_WARNING, "leftovers_set_aside",
-        "volume=%s view=\"%s\" files=%zu directory=\"%.*s%s%s\" text=\"the changes of a mount that has ended "
-        "were incomplete or could have replaced newer work, so they were undone%s\"",
-        volume_name, options->label, leftover->files_n, (int)leftover->parent_size, options->sub.text,
-        leftover->parent_size > 0 ? "/" : "", leftover->directory.text, advice);
+    node_log(NODE_LOG_WARNING, "leftovers_set_aside",
+             "volume=%s view=\"%s\" files=%zu directory=\"%.*s%s%s\" text=\"the changes of a writer that has "
+             "ended "
+             "were incomplete or could have replaced newer work, so they were undone%s\"",
+             volume_name, options->label, leftover->files_n, (int)leftover->parent_size, options->sub.text,
+             leftover->parent_size > 0 ? "/" : "", leftover->directory.text, advice);
 }
 
 void mount_leftover_report(struct node_mounts *mounts)

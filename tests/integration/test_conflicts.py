@@ -88,15 +88,12 @@ class Conflicts(TwoMounts):
         self.assertEqual(os.stat(f"{top}/chmod").st_mode & 0o777, 0o600)
 
     def test_a_rename_away_and_back_reverts_no_data(self):
-        names = "small", "large", "sub/file", "many/0"
+        names = "small", "large", "sub/file"
         old = {name: b"step 100" * (1 if name == "small" else 999) for name in names}
 
         def prepare(top):
             for turn in "at-once", "in-steps":
                 os.makedirs(f"{top}/{turn}/sub")
-                os.makedirs(f"{top}/{turn}/many")
-                for i in range(1200):  # So large a directory moves as a whole.
-                    write(f"{top}/{turn}/many/{i}", b"")
                 for name in names:
                     write(f"{top}/{turn}/{name}", old[name])
 
@@ -108,7 +105,7 @@ class Conflicts(TwoMounts):
 
         for turn in "at-once", "in-steps":
             for before, after in ("", ".away"), (".away", ""):
-                for name in "small", "large", "sub", "many":
+                for name in "small", "large", "sub":
                     os.rename(f"{self.b}/{turn}/{name}{before}", f"{self.b}/{turn}/{name}{after}")
                 if turn == "in-steps":
                     self.commit(self.second)
@@ -116,7 +113,6 @@ class Conflicts(TwoMounts):
         top = self.published() + "/d"
         self.assertEqual([path for path in paths if read(f"{top}/{path}") != b"step 9000"], [])
         self.assertEqual(glob.glob(f"{top}/*/*.away"), [])
-        self.assertEqual(len(os.listdir(f"{top}/in-steps/many")), 1200)
 
     def test_a_new_empty_file_erases_nothing_unless_it_was_truncated(self):
         self.begin(lambda top: None)

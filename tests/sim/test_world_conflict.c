@@ -340,6 +340,28 @@ static void removals_are_writes_too(void **state)
     }
 }
 
+static void a_write_that_repeats_another_one_outdates_a_save_between_them(void **state)
+{
+    (void)state;
+    for (int is_removal = 0; is_removal < 2; is_removal++) {
+        const struct change change = {.path = "model", .to = "previous"};
+        const char *path = is_removal ? change.path : change.to;
+        begin("model", "step 50");
+
+        edit(OTHER, is_removal ? remove_path : rename_by_name, change);
+        commit(OTHER);
+        if (!is_removal)
+            reload(THIRD);
+        save(THIRD, path, "step 100");
+        edit(STALE, is_removal ? remove_path : rename_by_name, change);
+        commit(STALE);
+        commit(THIRD);
+
+        assert_int_equal(copies_of(THIRD).n, 1);
+        end();
+    }
+}
+
 static void the_order_of_commits_decides_if_a_clock_is_wrong(void **state)
 {
     (void)state;
@@ -453,6 +475,30 @@ static void a_new_name_has_the_old_version_and_the_old_name_the_new_one(void **s
 
         see("run/model", "step 9000");
         see("best/model", "step 100");
+        end();
+    }
+}
+
+static void a_rename_away_and_back_is_no_save(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 8; i++) {
+        const bool is_whole = i & 1, has_commit_between = i & 2, is_save_committed_first = i & 4;
+        begin("run/model", "step 100");
+        save(OTHER, "run/model", "step 9000");
+        if (is_save_committed_first)
+            commit(OTHER);
+
+        edit(STALE, is_whole ? rename_whole : rename_by_name, (struct change){.path = "run", .to = "away"});
+        if (has_commit_between)
+            commit(STALE);
+        edit(STALE, is_whole ? rename_whole : rename_by_name, (struct change){.path = "away", .to = "run"});
+        commit_with(STALE, REPLICA_COMMIT_REQUESTED);
+        if (!is_save_committed_first)
+            commit(OTHER);
+
+        see("run/model", "step 9000");
+        assert_int_equal(mode_of("away/model"), 0);
         end();
     }
 }
@@ -794,8 +840,10 @@ int main(void)
         cmocka_unit_test(only_an_explicit_commit_overrides_a_later_save),
         cmocka_unit_test(a_node_that_returns_does_not_replace_later_work),
         cmocka_unit_test(removals_are_writes_too),
+        cmocka_unit_test(a_write_that_repeats_another_one_outdates_a_save_between_them),
         cmocka_unit_test(the_order_of_commits_decides_if_a_clock_is_wrong),
         cmocka_unit_test(new_files_and_prompt_saves_need_no_sequencer),
+        cmocka_unit_test(a_rename_away_and_back_is_no_save),
         cmocka_unit_test(attributes_apply_to_the_newer_data),
         cmocka_unit_test(attributes_revert_nothing_that_this_node_has_not_heard_of),
         cmocka_unit_test(attributes_revive_no_file_and_outdate_no_save),

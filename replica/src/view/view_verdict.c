@@ -76,15 +76,21 @@ static bool is_earlier(const struct replica_reconciliation *reconciliation, cons
     return sides->intent.written_ms < theirs_ms && !REPLICA_MUTANT(CONFLICT_LAST_COMMIT_WINS);
 }
 
-/* They may also have saved the same data again, which is a write. Only the mtime shows that. */
-static bool have_changed_only_attributes(const struct view_sides *sides)
+/* They may also have saved the same data again, which is a write. The mtime shows that, except after a rename. Then the time of the
+ * write does, if their commit has recorded one. */
+static bool have_changed_only_attributes(const struct replica_reconciliation *reconciliation,
+                                         const struct view_sides *sides)
 {
     const struct replica_entry *seen = view_sides_entry(&sides->seen),
                                *theirs = view_sides_entry(&sides->theirs);
 
     if (seen == NULL || !view_sides_have_same_data(seen, theirs) || theirs->kind == REPLICA_KIND_LINK)
         return false;
-    return theirs->kind == REPLICA_KIND_DIRECTORY || theirs->mtime_ns == seen->mtime_ns;
+    if (theirs->kind == REPLICA_KIND_DIRECTORY)
+        return true;
+
+    const bool has_time = sides->theirs.written_ms < sides->theirs.time_ms;
+    return theirs->mtime_ns == seen->mtime_ns && !(has_time && is_earlier(reconciliation, sides));
 }
 
 static enum view_verdict judge_save(const struct replica_reconciliation *reconciliation,
@@ -92,9 +98,10 @@ static enum view_verdict judge_save(const struct replica_reconciliation *reconci
 {
     const struct replica_entry *ours = view_sides_ours(sides), *theirs = view_sides_entry(&sides->theirs);
 
+    /* A later removal is needed only for its time, which a third writer's save may precede. */
     if (ours == NULL && theirs == NULL)
-        return VIEW_YIELDS;
-    if (view_sides_have_same_data(ours, theirs) || have_changed_only_attributes(sides))
+        return is_earlier(reconciliation, sides) ? VIEW_YIELDS : VIEW_FOLLOWS;
+    if (view_sides_have_same_data(ours, theirs) || have_changed_only_attributes(reconciliation, sides))
         return VIEW_FOLLOWS;
     if (reconciliation->policy == REPLICA_RECONCILE_OVERRIDE || !is_earlier(reconciliation, sides))
         return VIEW_WINS;

@@ -90,11 +90,12 @@ static void what_is_past_does_not_move(void **state)
     test_three_end(&three);
 }
 
+/* A rename is conditional, so its writer asks the sequencer to mint it. */
 static int no_mint(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
     (void)context;
     (void)to;
-    return from == MOVER && module == GOSSIP_MODULE_QUORUM && type == QUORUM_MINT;
+    return from == MOVER && module == GOSSIP_MODULE_QUORUM && (type == QUORUM_MINT || type == QUORUM_SEQUENCE);
 }
 
 /* Three that have no seat yet. */

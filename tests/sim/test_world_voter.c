@@ -262,6 +262,7 @@ static void what_is_damaged_is_not_acked(void **state)
         struct world_call *call;
         test_three_default(&three, seed, 4);
         world = three.world;
+        world_run_for(world, 1000); /* A voter that has yet to hear of the volume would not be asked again. */
         world_network_set_filter(world, keep_from_minting, NULL);
         assert_int_equal(world_edit_put(world, 3, &three.views[3], "file", bytes, sizeof bytes), 0);
         call = world_view_commit_start(world, 3, &three.views[3]);

@@ -90,8 +90,8 @@ static void refuse_private(struct deciding *deciding, const char *reason)
     deciding->ruling.code = REPLICA_E_DENIED;
     snprintf(
         deciding->ruling.text, sizeof deciding->ruling.text,
-        "a cache may add only public sources; to allow this one, run `remora up --origin-prefixes %s` on the "
-        "storage node %s. %s",
+        "a cache may add only public sources; to allow this one, run `remora up --origin-prefixes %.800s` on "
+        "the storage node %s. %s",
         node_quote_path(list).text, name, reason);
 }
 

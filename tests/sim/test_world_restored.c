@@ -526,15 +526,26 @@ static void a_liar_and_a_lagging_voter_change_nothing(void **state)
     test_three_end(&three);
 }
 
-/* A voter's deltas reach only the next voter. Once the ring is stalled, the voters hear nothing more about commits. */
+enum ring {
+    RING_HOLDS, /* A delta also tells what its sender knows to be committed, so all have to leave before one arrives. */
+    RING_PASSES,
+    RING_STALLS, /* The voters hear nothing more about commits. */
+};
+
+/* A voter's deltas reach only the next voter. */
 static int send_in_a_ring(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
 {
-    const bool *is_stalled = context;
+    const enum ring *ring = context;
     if (from == CACHE || to == CACHE ||
         (module != GOSSIP_MODULE_QUORUM && module != GOSSIP_MODULE_REPLICATION))
         return 0;
-    return *is_stalled || module == GOSSIP_MODULE_REPLICATION ||
-           (type == QUORUM_REPLICATE && to != (from + 1) % VOTERS);
+    if (*ring == RING_STALLS || module == GOSSIP_MODULE_REPLICATION)
+        return 1;
+    if (type != QUORUM_REPLICATE)
+        return 0;
+    if (to != (from + 1) % VOTERS)
+        return 1;
+    return *ring == RING_HOLDS ? 2 : 0;
 }
 
 /* Each commit is held by another majority, so no voter has all that the cache has applied. */
@@ -543,19 +554,22 @@ static void voters_that_lack_different_commits_have_lost_nothing(void **state)
     static const char *const paths[VOTERS] = {"first", "second", "third"};
     struct world_call *commits[VOTERS];
     struct test_three three;
-    bool is_stalled = false;
+    enum ring ring = RING_HOLDS;
     (void)state;
     test_three_default(&three, 750, VOTERS + 1);
     world_run_for(three.world, 3000);
 
     for (size_t i = 0; i < VOTERS; i++)
         test_put_text(three.world, i, &three.views[i], paths[i], "committed");
-    world_network_set_filter(three.world, send_in_a_ring, &is_stalled);
+    world_network_set_filter(three.world, send_in_a_ring, &ring);
     for (size_t i = 0; i < VOTERS; i++)
         commits[i] = world_view_commit_start(three.world, i, &three.views[i]);
+    world_run_for(three.world, 200);
+    ring = RING_PASSES;
+    world_network_release(three.world);
     for (size_t i = 0; i < VOTERS; i++)
         assert_int_equal(world_call_wait(three.world, commits[i]), 0);
-    is_stalled = true;
+    ring = RING_STALLS;
 
     for (uint64_t ms = 0; ms < 2 * DISSENT_ABSENT_MS; ms += 100) {
         world_run_for(three.world, 100);
@@ -566,6 +580,13 @@ static void voters_that_lack_different_commits_have_lost_nothing(void **state)
     assert_int_equal(replica_volume_state(attached->volume)->applied.n, VOTERS);
     assert_int_not_equal(attached->audit.round, 0);
     assert_null(rescue_of(three.world, &three.volume));
+    for (size_t i = 0; i < VOTERS; i++) {
+        const struct replica_volume_state *voter =
+            replica_volume_state(world_volume(three.world, i, &three.volume));
+        struct replica_vector known = voter->held;
+        assert_int_equal(replica_vector_join(&known, &voter->committed), 0);
+        assert_int_equal(known.n, VOTERS - 1);
+    }
 
     world_network_set_filter(three.world, NULL, NULL);
     test_converge(three.world, 60000);

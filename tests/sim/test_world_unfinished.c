@@ -2,6 +2,7 @@
  * the mount: it marks files, and says through the hook which of them are open. */
 #include "world_support.h"
 
+#include "replica/view_intent.h"
 #include "replica/view_leftover.h"
 #include "replica/view_removals.h"
 #include "replica/view_unfinished.h"
@@ -82,9 +83,17 @@ static void set_mark(enum replica_view_mark mark)
     open_file = mark == REPLICA_VIEW_MARK_UNFINISHED ? "run/model" : NULL;
 }
 
+static int note_truncation(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_intent_note_save(view, PATH("run/model"), log);
+}
+
+/* The program opens the file with O_TRUNC. Without that, its write would be a change in place, which is always conditional. */
 static void begin_rewrite(const char *text)
 {
     write_draft("run/model", text);
+    assert_int_equal(world_edit(three.world, WRITER, &three.views[WRITER], note_truncation, NULL), 0);
     set_mark(REPLICA_VIEW_MARK_UNFINISHED);
 }
 

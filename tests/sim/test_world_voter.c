@@ -96,6 +96,48 @@ static void an_outcome_is_not_forgotten(void **state)
     }
 }
 
+static bool has_stored_delta(void *context)
+{
+    return state_of(context, 0)->stored.n > 0;
+}
+
+/* A power failure can keep a delta and lose the data that it carries. The only voter has to take that data from the delta,
+ * because the writer never returns. Each seed loses other writes. */
+static void carried_data_outlives_its_writer_and_a_power_failure(void **state)
+{
+    enum { VOTER, WRITER };
+    static uint8_t bytes[1099]; /* too large for an entry, and small enough for the delta */
+    size_t kept_n = 0;
+    (void)state;
+    test_fill(bytes, sizeof bytes, 5);
+
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        struct world_options options;
+        struct test_three three;
+        world_options_default(&options);
+        options.seed = seed;
+        options.nodes = 2;
+        options.founders = 1;
+        test_three_begin(&three, &options);
+        struct world *world = three.world;
+
+        /* The data arrives with the proposal, and its sync must not end before the delta is stored. */
+        world_disk_set(world, VOTER, &(struct world_disk){.sync = {.min_ms = 500, .max_ms = 500}});
+        assert_int_equal(world_edit_put(world, WRITER, &three.views[WRITER], "file", bytes, sizeof bytes), 0);
+        (void)world_view_commit_start(world, WRITER, &three.views[WRITER]);
+        assert_true(world_run_until(world, has_stored_delta, &three, 10000));
+        world_node_crash(world, WRITER, false /* lose_nothing */);
+        world_disk_wipe(world, WRITER);
+        world_node_crash(world, VOTER, false /* lose_nothing */);
+        world_node_boot(world, VOTER);
+        kept_n += has_stored_delta(&three);
+
+        test_publish(&three, VOTER, "next", "text");
+        test_three_end(&three);
+    }
+    assert_true(kept_n > 0);
+}
+
 /* Node 1 gets no bytes. Deltas go to it alone, and what a voter says of those that it holds, or how a commit
  * ended, nobody hears. */
 static int leave_it_stored(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
@@ -257,12 +299,17 @@ static void what_is_damaged_is_not_acked(void **state)
     test_fill(bytes, sizeof bytes, 9);
     replica_merkle_content(bytes, sizeof bytes, &content);
     for (uint64_t seed = 1; seed <= 10; seed++) {
+        struct world_options options;
         struct test_three three;
         struct world *world;
         struct world_call *call;
-        test_three_default(&three, seed, 4);
+        world_options_default(&options);
+        options.seed = seed;
+        options.nodes = 4;
+        /* If a voter's READY overtook its PENDING, the writer would go on with the other two, and not ask it again. */
+        options.link.in_order = true;
+        test_three_begin(&three, &options);
         world = three.world;
-        world_run_for(world, 1000); /* A voter that has yet to hear of the volume would not be asked again. */
         world_network_set_filter(world, keep_from_minting, NULL);
         assert_int_equal(world_edit_put(world, 3, &three.views[3], "file", bytes, sizeof bytes), 0);
         call = world_view_commit_start(world, 3, &three.views[3]);
@@ -331,6 +378,7 @@ int main(void)
         cmocka_unit_test(who_leaves_keeps_its_seat),
         cmocka_unit_test(nothing_is_held_without_its_causes),
         cmocka_unit_test(an_outcome_is_not_forgotten),
+        cmocka_unit_test(carried_data_outlives_its_writer_and_a_power_failure),
         cmocka_unit_test(what_is_only_stored_is_not_known),
         cmocka_unit_test(what_is_damaged_is_not_acked),
         cmocka_unit_test(who_may_have_forgotten_is_not_ready),

@@ -1,5 +1,6 @@
 """Volume.diff, restore, clone and copy_from."""
 import io
+import time
 
 import pytest
 
@@ -30,6 +31,16 @@ def test_a_restore_undoes_what_a_diff_shows(node, volume, caplog):
     assert changes(old, volume) == []
     with pytest.raises(FileNotFoundError):
         volume.restore("unknown")
+
+
+def test_the_time_of_a_write_is_no_difference(node, volume):
+    with volume.open("d/old", "wb") as file:
+        file.write(b"1")
+    time.sleep(0.01)  # A version stores the time of its write if that is not the time of its commit.
+    volume.commit()
+    node.cli("tag", volume.name, "old")
+    upload(volume, {"d/new": b"1"})
+    assert changes(remora.Volume.from_name(f"{volume.name}@old"), volume) == [("added", "d/new")]
 
 
 def test_a_clone_is_independent_and_files_can_be_copied_back(volume):

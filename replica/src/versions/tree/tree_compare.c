@@ -201,11 +201,10 @@ static int show_mtime(const struct tree_side *side, struct replica_path path, st
 }
 
 static int report(const struct replica_tree_compare *compare, const struct match matches[SIDES],
-                  bool is_equal, struct visitor visitor)
+                  struct visitor visitor)
 {
     const struct tree_item *before = matches[BEFORE].item;
     struct tree_visit visit = {.change.path = tree_compare_path(compare),
-                               .is_equal = is_equal,
                                .is_before_derived = before != NULL && before->is_derived,
                                .is_before_alias = before != NULL && before->alias_n > 0};
     struct replica_version versions[SIDES];
@@ -220,12 +219,11 @@ static int report(const struct replica_tree_compare *compare, const struct match
             return rv;
     }
 
-    if (before != NULL && matches[AFTER].item != NULL && before->kind == REPLICA_KIND_DIRECTORY)
-        visit.is_equal = replica_entry_equal(&versions[BEFORE].entry, &versions[AFTER].entry);
     visit.change.before = before != NULL ? &versions[BEFORE] : NULL;
     visit.change.after = matches[AFTER].item != NULL ? &versions[AFTER] : NULL;
-    visit.is_equal |= before != NULL && visit.change.after != NULL &&
-                      replica_identity_is_copy(&versions[BEFORE].entry, &versions[AFTER].entry);
+    if (visit.change.before != NULL && visit.change.after != NULL)
+        visit.is_equal = replica_entry_equal(&versions[BEFORE].entry, &versions[AFTER].entry) ||
+                         replica_identity_is_copy(&versions[BEFORE].entry, &versions[AFTER].entry);
     return visit.is_equal && !compare->visits_derived ? 0 : visitor.visit(visitor.context, &visit.change);
 }
 
@@ -233,13 +231,16 @@ static int compare_path(struct replica_tree_compare *compare, const struct match
                         struct visitor visitor)
 {
     const struct tree_item *before = matches[BEFORE].item, *after = matches[AFTER].item;
-    const bool is_equal = before != NULL && after != NULL && before->entry_n == after->entry_n &&
-                          memcmp(tree_item_entry(matches[BEFORE].page, before),
-                                 tree_item_entry(matches[AFTER].page, after), before->entry_n) == 0;
+    const bool has_same_bytes = before != NULL && after != NULL && before->entry_n == after->entry_n &&
+                                memcmp(tree_item_entry(matches[BEFORE].page, before),
+                                       tree_item_entry(matches[AFTER].page, after), before->entry_n) == 0;
     int rv = 0;
-    if (!is_equal || before->kind == REPLICA_KIND_DIRECTORY ||
+
+    /* Equal bytes save the decoding. Other bytes prove nothing, because a stored entry ends with the time of its
+     * write, and a listed one does not. */
+    if (!has_same_bytes || before->kind == REPLICA_KIND_DIRECTORY ||
         (compare->visits_derived && (before->is_derived || after->is_derived)))
-        rv = report(compare, matches, is_equal, visitor);
+        rv = report(compare, matches, visitor);
     if (rv != 0)
         return rv == REPLICA_TREE_SKIP ? 0 : rv;
     return descend(compare, matches);

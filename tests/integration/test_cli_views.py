@@ -60,7 +60,7 @@ class Views(remora.AloneTest):
         label = self.fail_run("old")
         self.node.cli("put", "weights", "-", "/f", input=b"newer")
         said = self.node.cli("commit", "weights", "--label", label).stderr.decode()
-        self.assertRegex(said, r"warning: f was written .* the version of this commit has replaced the version of n1 from \d{4}-\d\d-\d\d ")
+        self.assertRegex(said, r"warning: f was also written elsewhere: the version of this commit has replaced the version of n1 from \d{4}-\d\d-\d\d ")
         self.assertEqual(self.node.cli("cat", "weights", "f").stdout, b"old\n")
         self.node.cli(*said.split("`remora ")[1].split("`")[0].split())
         self.assertEqual(self.node.cli("cat", "weights", "f").stdout, b"newer")

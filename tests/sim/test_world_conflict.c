@@ -503,6 +503,42 @@ static void a_rename_away_and_back_is_no_save(void **state)
     }
 }
 
+static int step_rename(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct change *change = context;
+
+    assert_int_equal(replica_view_rename(view, PATH(change->path), PATH(change->to), 1 /* name */, log),
+                     REPLICA_E_AGAIN);
+    return 0;
+}
+
+/* The view's own removal of a name is no conflict for the rename that brings the name back. */
+static void a_commit_during_a_rename_back_loses_no_file(void **state)
+{
+    const struct change back = {.path = "away", .to = "run"};
+    (void)state;
+
+    for (int reloads = 0; reloads < 2; reloads++) {
+        begin("run/model", "step 100");
+        test_publish(&three, OTHER, "run/optimizer", "moments");
+        test_publish(&three, OTHER, "run/scheduler", "rate");
+        reload(STALE);
+        edit(STALE, rename_by_name, (struct change){.path = "run", .to = "away"});
+
+        edit(STALE, step_rename, back);
+        edit(STALE, step_rename, back); /* The first file is staged, and not yet shown. */
+        commit(STALE);
+        edit(STALE, rename_by_name, back);
+        if (reloads)
+            reload(STALE);
+        commit(STALE);
+
+        see("run/model", "step 100");
+        assert_int_equal(mode_of("away/model"), 0);
+        end();
+    }
+}
+
 /* Appends */
 
 static char *make_lines(size_t size, const char *suffix)
@@ -844,6 +880,7 @@ int main(void)
         cmocka_unit_test(the_order_of_commits_decides_if_a_clock_is_wrong),
         cmocka_unit_test(new_files_and_prompt_saves_need_no_sequencer),
         cmocka_unit_test(a_rename_away_and_back_is_no_save),
+        cmocka_unit_test(a_commit_during_a_rename_back_loses_no_file),
         cmocka_unit_test(attributes_apply_to_the_newer_data),
         cmocka_unit_test(attributes_revert_nothing_that_this_node_has_not_heard_of),
         cmocka_unit_test(attributes_revive_no_file_and_outdate_no_save),

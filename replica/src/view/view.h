@@ -217,7 +217,8 @@ struct view_move {
     uint64_t newest_draft;  /* when it began (view_trace.h) */
     bool exchanges;         /* what `to` was becomes `from` … */
     bool returns;           /* … and is a directory, too, that has not been walked through yet */
-    bool passed;            /* a commit was in flight when it began */
+    bool
+        passed; /* The next commit makes it stale: one was in flight when it began, or it rests on dirty records. */
     /* The view is not what it was when it began: written by who had given up this move, or reloaded */
     bool stale;
     int error; /* not 0: it is being undone, and this is the answer then */

@@ -598,6 +598,11 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
         view_removals_note(view, event_of(change), change->name, found == 0 ? &beneath : NULL, &record, log);
     const bool existed = found == 0 ? !beneath.tombstone : !replica_stamp_is_zero(&record.base);
     set_intent(view, change, found == 0 ? &beneath : NULL, existed, &record);
+
+    /* The staged record has taken its base and intent from a dirty one. They are wrong once that is committed without it. */
+    if (generation == view->generations.stage && found == 0 &&
+        beneath.generation >= view->generations.dirty_low)
+        view->move->passed = true;
     view_record_close(&beneath);
     if (rv != 0)
         return rv;

@@ -278,9 +278,13 @@ static bool is_unseen(const struct replica_view *view, const struct view_sides *
     if (sides->is_diverged)
         return true;
 
+    /* A record takes over the base of an uncommitted removal beneath it, and a commit may then take only the removal. */
+    if (theirs->tombstone && is_own_commit(view, &theirs->stamp))
+        return false;
+
     /* A new file has no base, whether or not the view knows of a removal there. */
     if (replica_stamp_is_zero(&sides->op.base) && theirs->tombstone)
-        return theirs->apply_seq > view->info.options.snapshot && !is_own_commit(view, &theirs->stamp);
+        return theirs->apply_seq > view->info.options.snapshot;
 
     return replica_stamp_compare(&theirs->stamp, &sides->op.base) > 0;
 }

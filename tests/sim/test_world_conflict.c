@@ -740,8 +740,8 @@ static void a_change_in_place_gets_a_copy_that_follows_it(void **state)
         change_in_place(OTHER, "run/table", "rows: a");
         commit(OTHER);
 
-        for (char row = 'b'; row <= 'c'; row++) {
-            const char text[] = {'r', 'o', 'w', 's', ':', ' ', row, '\0'};
+        for (const char *row = "bc"; *row != '\0'; row++) {
+            const char text[] = {'r', 'o', 'w', 's', ':', ' ', *row, '\0'};
             change_in_place(STALE, "run/table", text);
             save(STALE, "run/result", text);
             commit_with(STALE, is_explicit ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER);

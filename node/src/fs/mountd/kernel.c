@@ -1,6 +1,7 @@
 #include "fs/mountd/kernel.h"
 
 #include "fs/mountd/wire.h"
+#include "platform/process/mount_table.h"
 #include "platform/process/syscalls.h"
 
 #include <errno.h>
@@ -42,7 +43,7 @@ int mountd_kernel_mount_source(const char *path, const char *source, unsigned lo
     snprintf(options, sizeof options,
              "fd=%d,rootmode=40000,user_id=%u,group_id=0,default_permissions,allow_other", fd,
              (unsigned)owner);
-    if (mount(source, path, MOUNTD_KERNEL_TYPE, MS_NOSUID | MS_NODEV | flags, options) == 0)
+    if (mount(source, path, MOUNT_TABLE_VOLUME_TYPE, MS_NOSUID | MS_NODEV | flags, options) == 0)
         return fd;
     error = errno;
     close(fd);

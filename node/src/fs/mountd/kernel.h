@@ -7,8 +7,6 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-#define MOUNTD_KERNEL_TYPE "fuse.remora"
-
 bool mountd_kernel_is_fuse(int fd);
 bool mountd_kernel_is_same_file(int one, int other);
 /* openat(2) that follows no symbolic link. resolve: further SYSCALLS_RESOLVE_ flags. */

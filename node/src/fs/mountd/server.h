@@ -12,7 +12,7 @@
  *   spawn     runs a node's notifier outside the node's container
  *
  * Any call on a client's descriptor or path can block for ever. Each connection therefore has its own thread, and no lock is
- * held during such a call. This code depends on libc only. */
+ * held during such a call. This code depends only on libc, and on process/mount_table.c. */
 #ifndef NODE_MOUNTD_SERVER_H
 #define NODE_MOUNTD_SERVER_H
 

@@ -4,6 +4,7 @@
  * opened once, and both the checks and the system call use that descriptor: a rename or a symbolic link cannot redirect them. */
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/server.h"
+#include "platform/process/mount_table.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -76,23 +77,16 @@ static void mount_target(int socket, const struct target *target, const struct m
     mountd_message_close(&reply);
 }
 
-/* The kernel's table says whose mount it is, so the answer survives a restart of this process. A line of the table ends with
- * " - TYPE SOURCE OPTIONS", and spaces within fields are escaped. */
+/* The kernel's table says whose mount it is, so the answer survives a restart of this process. */
 static bool is_own_mount(const struct target *target)
 {
-    FILE *table = fopen("/proc/self/mountinfo", "re");
-    char *line = NULL, owner[32];
-    size_t size = 0;
-    bool is_own = false;
-    if (table == NULL)
-        return false;
-    snprintf(owner, sizeof owner, ",user_id=%u,", (unsigned)target->user);
-    while (!is_own && getline(&line, &size, table) > 0)
-        is_own = strtoull(line, NULL, 10) == target->status.stx_mnt_id &&
-                 strstr(line, " - " MOUNTD_KERNEL_TYPE " ") != NULL &&
-                 strstr(strrchr(line, ' '), owner) != NULL;
-    free(line);
-    fclose(table);
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *mount = mount_table_find_id(&table, target->status.stx_mnt_id);
+    const bool is_own = mount != NULL && mount_table_is_volume_of(mount, target->user);
+
+    mount_table_close(&table);
     return is_own && target->status.stx_attributes & STATX_ATTR_MOUNT_ROOT;
 }
 

@@ -1,5 +1,7 @@
 #include "platform/directory/mount.h"
 
+#include "platform/process/mount_table.h"
+
 #include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
@@ -36,47 +38,20 @@ static void hash_text(crypto_generichash_state *hash, const char *text)
     crypto_generichash_update(hash, (const uint8_t *)text, strlen(text) + 1);
 }
 
-/* A line of mountinfo is "ID PARENT DEVICE ROOT POINT OPTIONS [TAG...] - TYPE SOURCE OPTIONS", in which spaces
- * within fields are escaped (proc(5)). The source names the export, and the root the directory that a bind
- * mount shows of it. */
-static bool hash_mount_line(crypto_generichash_state *hash, char *line)
-{
-    enum { ROOT_FIELD = 3, SOURCE_FIELD = 2 /* from the separator */ };
-    char *fields = line, *after_tags = strstr(line, " - ");
-    const char *root = NULL, *source = NULL;
-
-    if (after_tags == NULL)
-        return false;
-    *after_tags++ = '\0';
-
-    for (int i = 0; i <= ROOT_FIELD; i++)
-        root = strsep(&fields, " ");
-    for (int i = 0; i <= SOURCE_FIELD; i++)
-        source = strsep(&after_tags, " ");
-    if (root == NULL || source == NULL)
-        return false;
-
-    hash_text(hash, source);
-    hash_text(hash, root);
-    return true;
-}
-
+/* The source names the export, and the root the directory that a bind mount shows of it. */
 static bool hash_mount(crypto_generichash_state *hash, unsigned long id)
 {
-    char *line = NULL;
-    size_t capacity = 0;
-    bool is_found = false;
+    struct mount_table table;
 
-    FILE *table = fopen("/proc/self/mountinfo", "re");
-    if (table == NULL)
-        return false;
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *mount = mount_table_find_id(&table, id);
+    const bool is_found = mount != NULL;
+    if (is_found) {
+        hash_text(hash, mount->source);
+        hash_text(hash, mount->root);
+    }
 
-    while (!is_found && getline(&line, &capacity, table) > 0)
-        if (strtoul(line, NULL, 10) == id)
-            is_found = hash_mount_line(hash, line);
-
-    free(line);
-    fclose(table);
+    mount_table_close(&table);
     return is_found;
 }
 

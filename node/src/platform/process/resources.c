@@ -1,8 +1,9 @@
-/* The formats are described in proc_pid_mountinfo(5), cgroups(7) and the kernel's admin-guide/cgroup-v2.rst. */
+/* The formats are described in cgroups(7) and the kernel's admin-guide/cgroup-v2.rst. */
 #include "platform/process/resources.h"
 
 #include "gossip/bucket_window.h"
 #include "platform/process/descriptors.h"
+#include "platform/process/mount_table.h"
 #include "replica/number.h"
 
 #include <inttypes.h>
@@ -125,37 +126,24 @@ static void read_ancestors(const char *point, const char *root, const char *path
     } while (slash != NULL);
 }
 
-/* Whether the rest of a mountinfo line, from its separator on, describes the hierarchy of these controllers. The
- * hierarchy of version 2 lists no controllers. */
-static bool is_hierarchy(const char *rest, const char *controllers)
+/* The hierarchy of version 2 lists no controllers. */
+static bool is_hierarchy(const struct mount_table_entry *mount, const char *controllers)
 {
-    const size_t n = strlen(controllers);
-    if (n == 0)
-        return strncmp(rest, " - cgroup2 ", strlen(" - cgroup2 ")) == 0;
-    if (strncmp(rest, " - cgroup ", strlen(" - cgroup ")) != 0)
-        return false;
-    for (const char *at = rest; (at = strstr(at + 1, controllers)) != NULL;)
-        if (at[-1] == ',' && (at[n] == ',' || at[n] == '\n'))
-            return true;
-    return false;
+    if (controllers[0] == '\0')
+        return strcmp(mount->type, "cgroup2") == 0;
+    return strcmp(mount->type, "cgroup") == 0 && mount_table_lists(mount->options, controllers);
 }
 
 static void read_mounts(const char *proc, const char *controllers, const char *path,
                         struct node_cgroup_limits *limits)
 {
-    FILE *file = open_in(proc, "mountinfo");
-    char *line = NULL, root[1024], point[1024];
-    size_t size = 0;
-    if (file == NULL)
-        return;
-    while (getline(&line, &size, file) > 0) {
-        const char *rest = strstr(line, " - ");
-        if (rest != NULL && is_hierarchy(rest, controllers) &&
-            sscanf(line, "%*s %*s %*s %1023s %1023s", root, point) == 2)
-            read_ancestors(point, root, path, limits);
-    }
-    free(line);
-    fclose(file);
+    struct mount_table table;
+
+    (void)mount_table_read_in(proc, &table);
+    MOUNT_TABLE_EACH (mount, &table)
+        if (is_hierarchy(mount, controllers))
+            read_ancestors(mount->path, mount->root, path, limits);
+    mount_table_close(&table);
 }
 
 struct node_cgroup_limits node_resources_cgroup(const char *proc)

@@ -2,20 +2,19 @@
 
 #include "fs/mountd/kernel.h"
 #include "fs/mountd/message.h"
+#include "platform/process/mount_table.h"
 #include "replica/path.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <mntent.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TABLE_LINE_MAX (3 * PATH_MAX) /* getmntent_r cuts a longer line, which is not that of a target */
-#define LINK_SUFFIX    ".origin"
-#define LINK_SIZE      (NODE_MOUNT_PATH_MAX + sizeof LINK_SUFFIX)
+#define LINK_SUFFIX ".origin"
+#define LINK_SIZE   (NODE_MOUNT_PATH_MAX + sizeof LINK_SUFFIX)
 
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct replica_list locked;
@@ -100,47 +99,66 @@ void csi_target_unlock(struct csi_target *target)
     pthread_mutex_unlock(&lock);
 }
 
+/* The table must be closed only after a success. */
+static enum csi_status read_table(struct csi_call *call, struct mount_table *ret_table)
+{
+    if (mount_table_read(0, ret_table))
+        return CSI_OK;
+
+    const int error = errno;
+    mount_table_close(ret_table);
+    return csi_call_fail(call, CSI_INTERNAL, "cannot read the mount table: %s", strerror(error));
+}
+
 enum csi_status csi_target_inspect(struct csi_call *call, const struct csi_target *target,
                                    enum csi_target_state *ret_state)
 {
-    FILE *table = setmntent("/proc/self/mounts", "re");
-    char line[TABLE_LINE_MAX];
-    struct mntent entry;
+    struct mount_table table;
+
     *ret_state = CSI_TARGET_UNMOUNTED;
-    if (table == NULL)
-        return csi_call_fail(call, CSI_INTERNAL, "cannot read the mount table: %s", strerror(errno));
-    while (getmntent_r(table, &entry, line, sizeof line) != NULL)
-        if (strcmp(entry.mnt_dir, target->path) == 0 && strcmp(entry.mnt_type, MOUNTD_KERNEL_TYPE) == 0)
-            *ret_state = hasmntopt(&entry, "ro") != NULL ? CSI_TARGET_READ_ONLY : CSI_TARGET_WRITABLE;
-    endmntent(table);
+    const enum csi_status status = read_table(call, &table);
+    if (status != CSI_OK)
+        return status;
+
+    const struct mount_table_entry *mount = mount_table_find_volume(&table, target->path);
+    if (mount != NULL) {
+        const bool is_read_only =
+            mount_table_lists(mount->flags, "ro") || mount_table_lists(mount->options, "ro");
+        *ret_state = is_read_only ? CSI_TARGET_READ_ONLY : CSI_TARGET_WRITABLE;
+    }
+
+    mount_table_close(&table);
     return CSI_OK;
 }
 
 /* The table also has the mounts of sidecars, beside which a pod can create links. Those belong to other users. */
-static bool is_other_target(const struct mntent *entry, const struct csi_target *target)
+static bool is_other_target(const struct mount_table_entry *mount, const struct csi_target *target)
 {
-    char owner[32];
-    snprintf(owner, sizeof owner, ",user_id=%u,", (unsigned)geteuid());
-    return strcmp(entry->mnt_type, MOUNTD_KERNEL_TYPE) == 0 && strstr(entry->mnt_opts, owner) != NULL &&
-           strcmp(basename(entry->mnt_dir), basename(target->path)) == 0 &&
-           strcmp(entry->mnt_dir, target->path) != 0;
+    return mount_table_is_volume_of(mount, geteuid()) &&
+           strcmp(basename(mount->path), basename(target->path)) == 0 &&
+           strcmp(mount->path, target->path) != 0;
 }
 
 enum csi_status csi_target_find_other(struct csi_call *call, const struct csi_target *target,
                                       const char *origin, struct csi_target *ret_other)
 {
-    FILE *table = setmntent("/proc/self/mounts", "re");
-    char line[TABLE_LINE_MAX];
-    struct mntent entry;
+    struct mount_table table;
     bool is_found = false;
+
     ret_other->path[0] = '\0';
-    if (table == NULL)
-        return csi_call_fail(call, CSI_INTERNAL, "cannot read the mount table: %s", strerror(errno));
-    while (!is_found && getmntent_r(table, &entry, line, sizeof line) != NULL)
-        is_found = is_other_target(&entry, target) &&
-                   csi_target_init(call, ret_other, entry.mnt_dir) == CSI_OK &&
+    const enum csi_status status = read_table(call, &table);
+    if (status != CSI_OK)
+        return status;
+
+    MOUNT_TABLE_EACH (mount, &table) {
+        is_found = is_other_target(mount, target) &&
+                   csi_target_init(call, ret_other, mount->path) == CSI_OK &&
                    strcmp(ret_other->origin, origin) == 0;
-    endmntent(table);
+        if (is_found)
+            break;
+    }
+
+    mount_table_close(&table);
     if (!is_found)
         ret_other->path[0] = '\0';
     return CSI_OK;

@@ -3,13 +3,13 @@
 
 #include "fs/mountd/client.h"
 #include "fs/mountd/kernel.h"
+#include "platform/process/mount_table.h"
 #include "platform/process/syscalls.h"
 #include "replica/error.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <mntent.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -22,7 +22,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LISTED_TEXT (2 * PATH_MAX + 1024) /* of one mount: its source, its path and its options */
 #define LAYERS_MAX  100 /* mounts that lie dead over one another: more than restarts leave */
 
 extern char **environ;
@@ -60,21 +59,17 @@ int mount_point_attach(const char *path, const char *volume, bool read_only, int
     return 0;
 }
 
-/* umount2(2) takes the topmost mount at a path, which the kernel lists last. */
+/* umount2(2) takes the topmost mount at a path. */
 static bool is_covered(const char *path)
 {
-    FILE *file = setmntent("/proc/self/mounts", "re");
-    char text[LISTED_TEXT];
-    struct mntent entry;
-    bool has_volume = false, is_on_top = false;
-    while (file != NULL && getmntent_r(file, &entry, text, sizeof text) != NULL)
-        if (strcmp(entry.mnt_dir, path) == 0) {
-            is_on_top = strcmp(entry.mnt_type, "fuse.remora") == 0;
-            has_volume |= is_on_top;
-        }
-    if (file != NULL)
-        endmntent(file);
-    return has_volume && !is_on_top;
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *volume = mount_table_find_volume(&table, path);
+    const bool is_below = volume != NULL && volume != mount_table_find_path(&table, path);
+
+    mount_table_close(&table);
+    return is_below;
 }
 
 int mount_point_detach(const char *path, bool lazy)
@@ -139,37 +134,31 @@ bool mount_point_is_dead(const char *path)
 
 bool mount_point_is_listed(const char *path)
 {
-    FILE *file = setmntent("/proc/self/mounts", "re");
-    char text[LISTED_TEXT];
-    struct mntent entry;
-    bool found = false;
-    while (file != NULL && !found && getmntent_r(file, &entry, text, sizeof text) != NULL)
-        found = strcmp(entry.mnt_dir, path) == 0;
-    if (file != NULL)
-        endmntent(file);
-    return found;
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
+    const bool is_found = mount_table_find_path(&table, path) != NULL;
+
+    mount_table_close(&table);
+    return is_found;
 }
 
 bool mount_point_is_in_volume(const char *path)
 {
-    char text[LISTED_TEXT];
-    struct mntent entry;
+    struct mount_table table;
     bool is_found = false;
 
-    FILE *file = setmntent("/proc/self/mounts", "re");
-    if (file == NULL)
-        return false;
-
-    while (!is_found && getmntent_r(file, &entry, text, sizeof text) != NULL) {
-        const size_t n = strlen(entry.mnt_dir);
-        const bool is_within = strncmp(path, entry.mnt_dir, n) == 0 && (path[n] == '\0' || path[n] == '/');
+    (void)mount_table_read(0, &table);
+    MOUNT_TABLE_EACH (mount, &table) {
+        const size_t n = strlen(mount->path);
+        const bool is_within = strncmp(path, mount->path, n) == 0 && (path[n] == '\0' || path[n] == '/');
 
         /* gVisor lists every FUSE mount without its subtype. */
-        const bool may_be_volume = strcmp(path, entry.mnt_dir) == 0 && strcmp(entry.mnt_type, "fuse") == 0;
-        is_found = may_be_volume || (is_within && strcmp(entry.mnt_type, "fuse.remora") == 0);
+        const bool may_be_volume = strcmp(path, mount->path) == 0 && strcmp(mount->type, "fuse") == 0;
+        is_found |= may_be_volume || (is_within && mount_table_is_volume(mount));
     }
 
-    endmntent(file);
+    mount_table_close(&table);
     return is_found;
 }
 

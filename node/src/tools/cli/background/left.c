@@ -13,26 +13,26 @@
 #define RETURN_MS 5000 /* A supervisor needs a fraction of a second, unless it has been killed. */
 #define POLL_MS   50
 
-typedef void left_fn(const struct cli_table_mount *mount, enum mount_point_state state);
+typedef void left_fn(const struct mount_table_entry *mount, enum mount_point_state state);
 
 /* Visits inner mounts first, because the table lists them last. */
 static void visit_mounts(left_fn *visit)
 {
-    struct cli_table table;
+    struct mount_table table;
 
-    cli_table_read(0, &table);
+    (void)mount_table_read(0, &table);
     for (size_t i = table.n; i-- > 0;) {
-        const struct cli_table_mount *mount = &table.mounts[i];
+        const struct mount_table_entry *mount = &table.entries[i];
 
-        if (cli_table_is_volume(mount))
+        if (mount_table_is_volume(mount))
             visit(mount, cli_dead_probe(mount));
     }
-    cli_table_close(&table);
+    mount_table_close(&table);
 }
 
 /* After a stop */
 
-static void name_dead(const struct cli_table_mount *mount, enum mount_point_state state)
+static void name_dead(const struct mount_table_entry *mount, enum mount_point_state state)
 {
     const char *path = mount->path;
     struct fstab_line line;
@@ -53,7 +53,7 @@ void background_left_name_dead(void)
     visit_mounts(name_dead);
 }
 
-static void name_waiting(const struct cli_table_mount *mount, enum mount_point_state state)
+static void name_waiting(const struct mount_table_entry *mount, enum mount_point_state state)
 {
     if (state == MOUNT_POINT_SILENT)
         cli_warn("the mount at %s waits until `remora up`; `remora umount %s` removes it", mount->path,
@@ -74,7 +74,7 @@ static bool is_line_of_service(const char *path)
     return fstab_lines_find(path, &line) && strcmp(line.socket, SOCKET_PATH_SYSTEM) == 0;
 }
 
-static void remove_mount(const struct cli_table_mount *mount, enum mount_point_state state)
+static void remove_mount(const struct mount_table_entry *mount, enum mount_point_state state)
 {
     const char *path = mount->path;
 
@@ -114,13 +114,13 @@ static bool is_of_node(const struct fstab_line *line, const struct cli *cli)
 /* A mount that is absent or dead fails calls, whereas one that waits for the node holds them. */
 static bool takes_calls(const char *path)
 {
-    struct cli_table table;
+    struct mount_table table;
 
-    cli_table_read(0, &table);
-    const struct cli_table_mount *mount = cli_table_find_volume(&table, path);
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *mount = mount_table_find_volume(&table, path);
     const bool takes = mount != NULL && cli_dead_probe(mount) != MOUNT_POINT_DEAD;
 
-    cli_table_close(&table);
+    mount_table_close(&table);
     return takes;
 }
 
@@ -130,7 +130,7 @@ void background_left_await_lines(const struct cli *cli)
     unsigned waited_ms = 0;
 
     while (fstab_lines_next(&line)) {
-        if (!is_of_node(&line, cli) || cli_table_find_device(line.path) == 0)
+        if (!is_of_node(&line, cli) || mount_table_find_device(line.path) == 0)
             continue;
 
         while (!takes_calls(line.path)) {

@@ -113,7 +113,7 @@ static int cover_directory(const struct fstab_request *request, bool has_line)
     const char *path = request->words.directory;
 
     (void)cli_dead_remove(path);
-    if (cli_table_find_device(path) != 0)
+    if (mount_table_find_device(path) != 0)
         return cli_fail(EXIT_NOT_MOUNTED, "%s: a volume is mounted there already", path);
 
     const bool hides_files = cli_covered_has_files(path);

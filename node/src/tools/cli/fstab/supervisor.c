@@ -3,11 +3,11 @@
 #include "client/socket_path.h"
 #include "fs/mount/life/point.h"
 #include "fs/mountd/kernel.h"
+#include "platform/process/mount_table.h"
 #include "platform/process/syscalls.h"
 #include "tools/cli/fstab/programs.h"
 #include "tools/cli/mount/mount.h"
 #include "tools/cli/mount/options.h"
-#include "tools/cli/mount/table.h"
 #include "tools/cli/volume/origin.h"
 
 #include <assert.h>
@@ -61,14 +61,14 @@ static bool attach_mount(struct supervisor *supervisor)
     if (supervisor->fuse < 0)
         return false;
 
-    supervisor->device = cli_table_find_device(supervisor->path);
+    supervisor->device = mount_table_find_device(supervisor->path);
     supervisor->mount_id = find_mount_id(supervisor->path);
     return true;
 }
 
 static bool is_attached(const struct supervisor *supervisor)
 {
-    return cli_table_find_device(supervisor->path) == supervisor->device;
+    return mount_table_find_device(supervisor->path) == supervisor->device;
 }
 
 /* Returns false if the mount at the path is no longer the supervisor's. */

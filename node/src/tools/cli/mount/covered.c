@@ -4,8 +4,8 @@
 #include "client/socket_path.h"
 #include "fs/mount/life/hidden.h"
 #include "fs/mount/life/point.h"
+#include "platform/process/mount_table.h"
 #include "platform/process/syscalls.h"
-#include "tools/cli/mount/table.h"
 
 #include <dirent.h>
 #include <string.h>
@@ -47,16 +47,16 @@ bool cli_covered_is_empty(const char *path)
 /* Whether the volume lies on a plain directory, and not on the root of another mount. */
 static bool is_only_mount(const char *path)
 {
-    struct cli_table table;
+    struct mount_table table;
     size_t n = 0;
 
-    cli_table_read(0, &table);
-    CLI_TABLE_EACH (mount, &table)
+    (void)mount_table_read(0, &table);
+    MOUNT_TABLE_EACH (mount, &table)
         if (strcmp(mount->path, path) == 0)
             n++;
 
-    const bool is_only = n == 1 && cli_table_find_volume(&table, path) != NULL;
-    cli_table_close(&table);
+    const bool is_only = n == 1 && mount_table_find_volume(&table, path) != NULL;
+    mount_table_close(&table);
     return is_only;
 }
 

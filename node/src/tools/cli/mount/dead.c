@@ -12,7 +12,7 @@
 
 #define PROBE_MS 2000 /* A dead mount answers at once, so this only allows for a busy machine. */
 
-static unsigned read_id(const struct cli_table_mount *mount, const char *key)
+static unsigned read_id(const struct mount_table_entry *mount, const char *key)
 {
     const char *option = strstr(mount->options, key);
 
@@ -20,14 +20,14 @@ static unsigned read_id(const struct cli_table_mount *mount, const char *key)
 }
 
 /* The child may be left behind, so it keeps only the pipe, whose end tells that it is exiting. */
-static _Noreturn void probe_in_child(const struct cli_table_mount *mount, int pipe)
+static _Noreturn void probe_in_child(const struct mount_table_entry *mount, int pipe)
 {
     (void)dup2(pipe, STDIN_FILENO);
     syscalls_close_from(STDOUT_FILENO);
 
     /* Without allow_other, the kernel answers statfs(2) itself for all but the mount's user, even for root
      * (fuse_statfs in fs/fuse/inode.c). */
-    if (geteuid() == 0 && strstr(mount->options, ",allow_other") == NULL) {
+    if (geteuid() == 0 && !mount_table_lists(mount->options, "allow_other")) {
         const gid_t group = read_id(mount, ",group_id=");
         const uid_t user = read_id(mount, ",user_id=");
 
@@ -37,11 +37,11 @@ static _Noreturn void probe_in_child(const struct cli_table_mount *mount, int pi
     _exit(mount_point_is_dead(mount->path) ? MOUNT_POINT_DEAD : MOUNT_POINT_ANSWERS);
 }
 
-enum mount_point_state cli_dead_probe(const struct cli_table_mount *mount)
+enum mount_point_state cli_dead_probe(const struct mount_table_entry *mount)
 {
     int ends[2], status = 0;
 
-    assert(cli_table_is_volume(mount));
+    assert(mount_table_is_volume(mount));
 
     if (pipe2(ends, O_CLOEXEC) != 0)
         return MOUNT_POINT_SILENT;
@@ -68,12 +68,12 @@ enum mount_point_state cli_dead_probe(const struct cli_table_mount *mount)
 
 bool cli_dead_remove(const char *path)
 {
-    struct cli_table table;
+    struct mount_table table;
 
-    cli_table_read(0, &table);
-    const struct cli_table_mount *mount = cli_table_find_volume(&table, path);
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *mount = mount_table_find_volume(&table, path);
     const bool is_dead = mount != NULL && cli_dead_probe(mount) == MOUNT_POINT_DEAD;
-    cli_table_close(&table);
+    mount_table_close(&table);
 
     return is_dead && mount_point_detach(path, true) == 0;
 }

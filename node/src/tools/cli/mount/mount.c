@@ -8,6 +8,7 @@
 #include "fs/mount/life/seal.h"
 #include "fs/mount/mount.h"
 #include "fs/mountd/client.h"
+#include "platform/process/mount_table.h"
 #include "replica/plural.h"
 #include "tools/cli/killed.h"
 #include "tools/cli/mount/covered.h"
@@ -22,7 +23,6 @@
 #include <errno.h>
 #include <libgen.h>
 #include <limits.h>
-#include <mntent.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -62,24 +62,25 @@ static int resolve(const char *written, char ret_path[PATH_MAX])
 
 /* The attribute cannot be used here: reading it blocks if the node is stalled. gVisor reports every FUSE
  * mount with the type "fuse" and the source "none". */
-static bool may_be_volume(const struct mntent *entry)
+static bool may_be_volume(const struct mount_table_entry *mount)
 {
-    const char *source = entry->mnt_fsname;
-    if (strcmp(entry->mnt_type, "fuse") == 0)
-        return strcmp(source, "none") == 0 || strncmp(source, "remora:", strlen("remora:")) == 0;
-    return strcmp(entry->mnt_type, "fuse.remora") == 0;
+    if (strcmp(mount->type, "fuse") == 0)
+        return strcmp(mount->source, "none") == 0 ||
+               strncmp(mount->source, "remora:", strlen("remora:")) == 0;
+    return mount_table_is_volume(mount);
 }
 
 static bool is_mounted(const char *path)
 {
-    FILE *file = setmntent("/proc/self/mounts", "re");
-    const struct mntent *entry;
-    bool found = false;
-    while (file != NULL && !found && (entry = getmntent(file)) != NULL)
-        found = strcmp(entry->mnt_dir, path) == 0 && may_be_volume(entry);
-    if (file != NULL)
-        endmntent(file);
-    return found;
+    struct mount_table table;
+    bool is_found = false;
+
+    (void)mount_table_read(0, &table);
+    MOUNT_TABLE_EACH (mount, &table)
+        is_found |= strcmp(mount->path, path) == 0 && may_be_volume(mount);
+
+    mount_table_close(&table);
+    return is_found;
 }
 
 bool cli_mount_is_path(const char *word)

@@ -1,7 +1,7 @@
 #include "tools/cli/mount/users.h"
 
 #include "fs/mount/life/point.h"
-#include "tools/cli/mount/table.h"
+#include "platform/process/mount_table.h"
 
 #include <dirent.h>
 #include <limits.h>
@@ -17,7 +17,7 @@
 /* A container sees a mount under another path, but with the same device. */
 struct search {
     dev_t device;
-    struct cli_table own; /* the caller's mounts */
+    struct mount_table own; /* the caller's mounts */
     bool seeks_containers;
     ino_t own_namespace, node_namespace;
 };
@@ -99,11 +99,11 @@ struct location {
     char path[2 * PATH_MAX];
 };
 
-static struct location find_location(const struct cli_table *table, const struct cli_table_mount *mount)
+static struct location find_location(const struct mount_table *table, const struct mount_table_entry *mount)
 {
     struct location location = {.device = 0};
 
-    CLI_TABLE_EACH (parent, table) {
+    MOUNT_TABLE_EACH (parent, table) {
         const size_t n = strcmp(parent->path, "/") == 0 ? 0 : strlen(parent->path);
         const char *root = strcmp(parent->root, "/") == 0 ? "" : parent->root;
 
@@ -117,12 +117,12 @@ static struct location find_location(const struct cli_table *table, const struct
 
 /* Every new namespace copies all mounts, and so does a container that binds a directory above the mount. Such a
  * copy covers the same directory as its original, and shows no intent to use the volume. */
-static bool is_copy(const struct search *search, const struct cli_table *table,
-                    const struct cli_table_mount *mount)
+static bool is_copy(const struct search *search, const struct mount_table *table,
+                    const struct mount_table_entry *mount)
 {
     const struct location covered = find_location(table, mount);
 
-    CLI_TABLE_EACH (original, &search->own) {
+    MOUNT_TABLE_EACH (original, &search->own) {
         if (original->device != mount->device)
             continue;
 
@@ -137,16 +137,16 @@ static bool is_copy(const struct search *search, const struct cli_table *table,
 static bool has_bound(const struct search *search, pid_t pid)
 {
     const ino_t namespace = find_namespace(pid);
-    struct cli_table table;
+    struct mount_table table;
     bool is_found = false;
 
     if (namespace == 0 || namespace == search->own_namespace || namespace == search->node_namespace)
         return false;
 
-    cli_table_read(pid, &table);
-    CLI_TABLE_EACH (mount, &table)
+    (void)mount_table_read(pid, &table);
+    MOUNT_TABLE_EACH (mount, &table)
         is_found |= mount->device == search->device && !is_copy(search, &table, mount);
-    cli_table_close(&table);
+    mount_table_close(&table);
     return is_found;
 }
 
@@ -199,8 +199,8 @@ bool cli_users_find(const struct cli_value *mount, pid_t node, char ret_user[CLI
     /* The namespace of a run is no container, so only its open files count. */
     search.seeks_containers = !cli_value_bool(mount, "lent");
 
-    cli_table_read(0, &search.own);
+    (void)mount_table_read(0, &search.own);
     const bool is_found = search_processes(&search, node, ret_user);
-    cli_table_close(&search.own);
+    mount_table_close(&search.own);
     return is_found;
 }

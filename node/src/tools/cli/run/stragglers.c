@@ -1,5 +1,7 @@
 #include "tools/cli/run/stragglers.h"
 
+#include "platform/process/mount_table.h"
+
 #include <assert.h>
 #include <dirent.h>
 #include <fcntl.h>
@@ -8,7 +10,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/syscall.h>
-#include <sys/sysmacros.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -21,20 +22,13 @@ struct process {
     uint64_t began_ticks;
 };
 
-static FILE *open_file(pid_t pid, const char *name)
-{
-    char path[64];
-
-    snprintf(path, sizeof path, "/proc/%d/%s", (int)pid, name);
-    return fopen(path, "re");
-}
-
 /* Returns false if the process has gone. */
 static bool read_process(pid_t pid, struct process *ret_process)
 {
-    char text[1024];
+    char path[64], text[1024];
 
-    FILE *file = open_file(pid, "stat");
+    snprintf(path, sizeof path, "/proc/%d/stat", (int)pid);
+    FILE *file = fopen(path, "re");
     if (file == NULL)
         return false;
     text[fread(text, 1, sizeof text - 1, file)] = '\0';
@@ -56,23 +50,12 @@ static bool read_process(pid_t pid, struct process *ret_process)
 /* A zombie has no mounts. */
 static bool has_mount(pid_t pid, dev_t device)
 {
-    char *line = NULL;
-    size_t size = 0;
-    bool is_found = false;
+    struct mount_table table;
 
-    FILE *table = open_file(pid, "mountinfo");
-    if (table == NULL)
-        return false;
+    (void)mount_table_read(pid, &table);
+    const bool is_found = mount_table_has_device(&table, device);
 
-    while (!is_found && getline(&line, &size, table) > 0) {
-        unsigned major_number, minor_number;
-        /* NOLINTNEXTLINE(cert-err34-c): the kernel writes these numbers. */
-        if (sscanf(line, "%*u %*u %u:%u", &major_number, &minor_number) == 2)
-            is_found = makedev(major_number, minor_number) == device;
-    }
-
-    free(line);
-    fclose(table);
+    mount_table_close(&table);
     return is_found;
 }
 

@@ -108,6 +108,10 @@ class Machine:
         self.name = name
         subprocess.run([*self._enter(), "hostname", name], check=True)
 
+    def hide_processes(self) -> None:
+        """Until the next boot, users see only their own processes."""
+        subprocess.run([*self._enter(), "mount", "-o", "remount,hidepid=2", "/proc"], check=True)
+
     def log_out(self) -> None:
         subprocess.run([*self._enter(), "mv", RUNTIME, "/run/removed"], check=True)
 

@@ -137,6 +137,14 @@ class OneMachine(Fleet):
         self.first.sh(re.search("back with: (.*)", self.first.sh("remora up", check=2))[1])
         self.first.sh("remora ls v")
 
+    def test_a_user_who_cannot_see_the_first_process_keeps_a_renamed_node(self) -> None:
+        self.first.hide_processes()
+        self.first.sh("[ ! -e /proc/1 ]; remora up; remora volume create v")
+        self.first.rename("renamed")
+
+        self.assertEqual(self.first.json("remora up --restart")["action"], "restarted")
+        self.first.sh("remora ls v")
+
     def test_a_failed_join_is_not_followed_by_a_private_cluster(self) -> None:
         token = self.first.json("remora up; remora invite")["token"]
         late = self.add("late")

@@ -20,7 +20,8 @@ static bool read_boot_id(char ret_id[BOOT_ID_SIZE])
     return is_read;
 }
 
-static bool read_start_of_init(unsigned long long *ret_ticks)
+/* Returns 0 if /proc hides that process, as it does from users under the option hidepid. */
+static unsigned long long read_start_of_init(void)
 {
     struct replica_buffer status = {0};
     const char *field = NULL;
@@ -30,24 +31,23 @@ static bool read_start_of_init(unsigned long long *ret_ticks)
     for (int i = 2; field != NULL && i < START_TIME_FIELD; i++)
         field = strchr(field + 1, ' ');
 
-    const bool is_read = field != NULL;
-    if (is_read)
-        *ret_ticks = strtoull(field, NULL, 10);
+    const unsigned long long ticks = field != NULL ? strtoull(field, NULL, 10) : 0;
     replica_buffer_close(&status);
-    return is_read;
+    return ticks;
 }
 
 /* Containers share the kernel's boot id, but each host name has its own UTS namespace. The kernel reuses the
- * number of a namespace, so the start time of the first process tells a container from its predecessor. */
+ * number of a namespace, so the start time of the first process tells a container from its predecessor. A
+ * host needs no such time, because the number of its namespace is fixed. */
 bool background_boot_name(char ret_name[BACKGROUND_BOOT_SIZE])
 {
     char id[BOOT_ID_SIZE];
-    unsigned long long ticks = 0;
     struct stat namespace;
 
-    if (!read_boot_id(id) || !read_start_of_init(&ticks) || stat("/proc/self/ns/uts", &namespace) != 0)
+    if (!read_boot_id(id) || stat("/proc/self/ns/uts", &namespace) != 0)
         return false;
 
-    snprintf(ret_name, BACKGROUND_BOOT_SIZE, "%s %llu %llu", id, (unsigned long long)namespace.st_ino, ticks);
+    snprintf(ret_name, BACKGROUND_BOOT_SIZE, "%s %llu %llu", id, (unsigned long long)namespace.st_ino,
+             read_start_of_init());
     return true;
 }

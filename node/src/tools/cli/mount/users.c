@@ -81,7 +81,7 @@ static bool maps_from(const struct search *search, pid_t pid)
     return is_found;
 }
 
-/* Bind mounts */
+/* Other namespaces */
 
 /* Returns 0 if the caller may not inspect the process. */
 static ino_t find_namespace(pid_t pid)
@@ -95,30 +95,53 @@ static ino_t find_namespace(pid_t pid)
 
 /* The directory that a mount covers, named in the same way in every namespace. */
 struct location {
-    dev_t device; /* 0: the table lacks the parent, which lies outside of the process's root */
-    char path[2 * PATH_MAX];
+    const struct mount_table_entry *parent; /* NULL: it lies outside of the process's root */
+    char path[2 * PATH_MAX];                /* in the parent's file system */
 };
 
 static struct location find_location(const struct mount_table *table, const struct mount_table_entry *mount)
 {
-    struct location location = {.device = 0};
+    struct location location = {.parent = NULL};
 
-    MOUNT_TABLE_EACH (parent, table) {
-        const size_t n = strcmp(parent->path, "/") == 0 ? 0 : strlen(parent->path);
-        const char *root = strcmp(parent->root, "/") == 0 ? "" : parent->root;
+    const struct mount_table_entry *parent = mount_table_find_id(table, mount->parent);
+    if (parent == NULL)
+        return location;
 
-        if (parent->id != mount->parent || strncmp(parent->path, mount->path, n) != 0)
-            continue;
-        location.device = parent->device;
+    const size_t n = strcmp(parent->path, "/") == 0 ? 0 : strlen(parent->path);
+    const char *root = strcmp(parent->root, "/") == 0 ? "" : parent->root;
+    if (strncmp(parent->path, mount->path, n) == 0) {
+        location.parent = parent;
         snprintf(location.path, sizeof location.path, "%s%s", root, mount->path + n);
     }
     return location;
 }
 
+static bool is_same_location(const struct location *a, const struct location *b)
+{
+    if (a->parent == NULL || b->parent == NULL)
+        return a->parent == b->parent;
+    return a->parent->device == b->parent->device && strcmp(a->path, b->path) == 0;
+}
+
+/* Whether a later mount at the original's place also appears at the copy's. A slave may follow through a third
+ * namespace, which is then judged by its own table. */
+static bool follows(const struct location *copy, const struct location *original)
+{
+    if (copy->parent == NULL || copy->parent->master_group != 0)
+        return true;
+
+    /* The caller may itself be in a slave of the other namespace. */
+    const unsigned long group = copy->parent->peer_group;
+    return group != 0 && (group == original->parent->peer_group || group == original->parent->master_group);
+}
+
+/* How another namespace has the mount. Only a copy that follows its original returns with the next node. */
+enum hold { HOLD_NONE, HOLD_PRIVATE_COPY, HOLD_BIND };
+
 /* Every new namespace copies all mounts, and so does a container that binds a directory above the mount. Such a
- * copy covers the same directory as its original, and shows no intent to use the volume. */
-static bool is_copy(const struct search *search, const struct mount_table *table,
-                    const struct mount_table_entry *mount)
+ * copy covers the same directory as its original. */
+static enum hold classify(const struct search *search, const struct mount_table *table,
+                          const struct mount_table_entry *mount)
 {
     const struct location covered = find_location(table, mount);
 
@@ -127,30 +150,45 @@ static bool is_copy(const struct search *search, const struct mount_table *table
             continue;
 
         const struct location own = find_location(&search->own, original);
-        if (own.device == covered.device && strcmp(own.path, covered.path) == 0)
-            return true;
+        if (!is_same_location(&covered, &own))
+            continue;
+
+        /* No program can reach a copy that another mount hides. */
+        const bool is_hidden = mount_table_find_path(table, mount->path) != mount;
+        return is_hidden || follows(&covered, &own) ? HOLD_NONE : HOLD_PRIVATE_COPY;
     }
-    return false;
+    return HOLD_BIND;
 }
 
-/* A bind mount never recovers from the end of its session, so it counts even while no file is open in it. */
-static bool has_bound(const struct search *search, pid_t pid)
+/* A job that cannot recover from the end of the mount counts even while it has no file open there. */
+static enum hold find_hold(const struct search *search, pid_t pid)
 {
     const ino_t namespace = find_namespace(pid);
     struct mount_table table;
-    bool is_found = false;
+    enum hold hold = HOLD_NONE;
 
     if (namespace == 0 || namespace == search->own_namespace || namespace == search->node_namespace)
-        return false;
+        return HOLD_NONE;
 
     (void)mount_table_read(pid, &table);
-    MOUNT_TABLE_EACH (mount, &table)
-        is_found |= mount->device == search->device && !is_copy(search, &table, mount);
+    MOUNT_TABLE_EACH (mount, &table) {
+        const enum hold found = mount->device == search->device ? classify(search, &table, mount) : HOLD_NONE;
+        if (found > hold)
+            hold = found;
+    }
     mount_table_close(&table);
-    return is_found;
+
+    /* The caller may itself be in a job, to which the host's mount looks like a copy. */
+    if (hold == HOLD_PRIVATE_COPY && namespace == find_namespace(1))
+        return HOLD_NONE;
+    return hold;
 }
 
 /* The search */
+
+static const char *const PLACES[] = {[HOLD_NONE] = "",
+                                     [HOLD_PRIVATE_COPY] = ", which has a private copy of it",
+                                     [HOLD_BIND] = " in a container"};
 
 static void name_process(pid_t pid, const char *place, char ret_user[CLI_USER_SIZE])
 {
@@ -177,10 +215,10 @@ static bool search_processes(const struct search *search, pid_t node, char ret_u
         if (pid <= 0 || pid == node || pid == getpid())
             continue;
 
-        const bool is_container = search->seeks_containers && has_bound(search, pid);
-        is_found = is_container || works_in(search, pid) || maps_from(search, pid);
+        const enum hold hold = search->seeks_containers ? find_hold(search, pid) : HOLD_NONE;
+        is_found = hold != HOLD_NONE || works_in(search, pid) || maps_from(search, pid);
         if (is_found)
-            name_process(pid, is_container ? " in a container" : "", ret_user);
+            name_process(pid, PLACES[hold], ret_user);
     }
 
     closedir(processes);

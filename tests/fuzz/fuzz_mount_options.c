@@ -34,7 +34,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
     struct fstab_request request;
     char *list = text;
     const char *source = strsep(&list, " ");
-    if (fstab_request_parse(source, list, &request, message) == 0)
+    if (fstab_request_parse(source, list, n % 2 == 0 /* is_sloppy */, &request, message) == 0)
         check_stored(&request.words.options);
 
     free(text);

@@ -173,6 +173,44 @@ class Lines(Host):
             self.sh("! grep /srv/work /proc/mounts")
         self.assertIn("only root", self.sh(as_user(USER, "mount.remora work /srv/work"), check=1))
 
+    def test_the_helper_gets_what_mount_was_told(self):
+        self.start_node()
+        self.sh("remora volume create cur; cd /srv; mkdir other tables; ln -s other cur\n"
+                "echo 'work /srv/work remora _netdev,shared' | tee tables/a.fstab >table; echo 'work /work remora shared' >short")
+
+        # In /srv, mount(8) takes each source for the file of that name.
+        for command, volume, is_shared in (("mount -T table -a", "work", True),
+                                           ("mount -aT tables", "work", True),
+                                           ("mount -T /etc/fstab --fstab=table /srv/work", "work", True),
+                                           ("LIBMOUNT_FSTAB=table mount /srv/work", "work", True),
+                                           ("mount -T short --target-prefix /srv -a", "work", True),
+                                           ("mount -T table -t remora work work", "work", False),
+                                           ("mount -t remora cur work", "cur", False),
+                                           ("mount -vt remora --target work --source cur --options ro,shared", "cur", True)):
+            self.sh(f"cd /srv; {command}")
+            [mount] = self.json("remora mounts")["mounts"]
+            self.assertEqual((mount["volume"], mount["shared"]), (volume, is_shared), command)
+            self.sh("remora umount /srv/work")
+
+        self.assertEqual(self.sh("cd /srv; mount -aT table; mount -aT table; grep -c /srv/work /proc/mounts"), "1\n")
+
+    def test_the_options_of_all_file_systems(self):
+        self.start_node()
+        self.sh("mount -ft remora -o user,users,owner,group,strictatime,nolazytime,iversion,mand,silent work /srv/work")
+
+        for words, flags in (("-o sync,dirsync,user", {"sync", "dirsync", "noexec"}), ("-o user,exec", set()),
+                             ("-s -o intr,ro,nosymfollow", {"ro", "nosymfollow"})):
+            shown = self.sh(f"mount -t remora {words} work /srv/work; findmnt -no OPTIONS /srv/work; umount /srv/work")
+            self.assertEqual(set(shown.strip().split(",")) & {"ro", "sync", "dirsync", "noexec", "nosymfollow"}, flags)
+
+        # A label has commas, and -s excuses no wrong value.
+        self.sh("""mount.remora -f work /srv/work -o 'context="u:r:t:s0:c1,c2",ro'""")
+        self.assertIn("uid must be", self.sh("mount -st remora -o uid=me work /srv/work", check=1))
+
+        self.assertIn("wrok", self.sh("mount -t remora -o nofail wrok /srv/work; ! grep /srv/work /proc/mounts"))
+        self.sh("mount -t remora -o nofail,folow work /srv/work", check=1)
+        self.sh("touch /srv/file; mount.remora work /srv/file", check=32)
+
     def test_a_node_without_privileges_serves_all_users(self):
         self.sh(f"install -d -o {USER} /run/node /srv/all /srv/own; chown {USER} .\n"
                 f"remora-mountd --user {USER} --socket /run/mountd.sock >/dev/null 2>&1 &")
@@ -245,6 +283,47 @@ class Containers(Host):
 
         self.sh("remora down; remora up")
         self.check_save("second")
+
+    def test_a_job_with_a_private_copy_keeps_the_node_running(self):
+        """Slurm's job_container/tmpfs makes such a copy of all mounts."""
+        self.start_node()
+        self.mount_line()
+        job = self.start_container("mount --make-rprivate /", "/srv/work")
+
+        for command in "remora down", "remora umount /srv/work":
+            self.assertIn(f"(process {job}), which has a private copy", self.sh(command, check=6))
+
+        # A command within a job does not take the host for another job.
+        self.sh(f"kill {job}")
+        self.machine.wait_for("unshare --mount remora down")
+
+    def test_a_line_is_mounted_again_while_a_job_keeps_its_previous_mount(self):
+        self.sh("remora up --background-commit 3600; remora volume create work")
+        self.mount_line()
+        job = self.start_container("mount --make-rprivate /", "/srv/work")
+
+        status = self.sh("echo kept >/srv/work/file; umount /srv/work; remora status", check=1)
+        self.assertIn("run `mount /srv/work`", status)
+        self.assertIn("only in another mount namespace", status)
+
+        self.assertEqual(self.sh("mount /srv/work; cat /srv/work/file; remora status >/dev/null"), "kept\n")
+        in_job = f"nsenter --target {job} --mount"
+        for name in "before", "after":
+            self.sh(f"{in_job} sh -ec 'echo job >/srv/work/{name}; sync /srv/work'; echo host >/srv/work/{name}2; sync /srv/work")
+            self.assertEqual(self.sh(f"remora cat work {name}; remora cat work {name}2; remora up -q --restart"), "job\nhost\n")
+
+        # Each command means the mount that its caller sees.
+        self.sh(f"remora umount /srv/work; ! grep /srv/work /proc/mounts; {in_job} cat /srv/work/file")
+        self.assertIn(f"(process {job})", self.sh("remora down", check=6))
+
+    def test_a_mount_in_another_namespace_leaves_the_hosts_alone(self):
+        self.start_node()
+        job = int(self.sh("unshare --mount sleep 600 >/dev/null 2>&1 & echo $!"))
+        self.machine.wait_for(f"grep -qx sleep /proc/{job}/comm")
+
+        self.sh(f"mount -t remora -N {job} work /srv/work; grep /srv/work /proc/{job}/mounts; ! grep /srv/work /proc/mounts")
+        self.mount_line()
+        self.sh(f"remora umount /srv/work; nsenter --target {job} --mount touch /srv/work/file")
 
     def test_open_files_and_mappings_count_under_any_path(self):
         self.start_node()

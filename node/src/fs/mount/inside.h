@@ -345,6 +345,8 @@ struct replica_views *mounts_views(const struct node_mounts *mounts);
 void mounts_count_space(struct node_mount *mount);
 /* With a path of its own here. detached: one that has been unmounted, but has files open. */
 struct node_mount *mounts_find(const struct node_mounts *mounts, const char *path, bool detached);
+/* Whether it has that path, and is neither lent nor detached. Several supervised mounts can have one path. */
+bool mounts_is_at(const struct node_mount *mount, const char *path);
 /* NULL: none shows that view. */
 struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view);
 /* To whoever began or ended it. */

@@ -104,10 +104,11 @@ bool node_mounts_give_up(struct node_mounts *mounts, const void *context);
  * until the path is mounted again or the node ends. By its path, or by its view if that was opened by somebody
  * else (path NULL): then the session ends, and all else is his affair. Errors: NOTFOUND; BUSY (it is being
  * mounted or unmounted); DENIED, IO (it could not be unmounted, and stays); those of the commit: then it is
- * unmounted all the same, and the view keeps the changes. timeout_ms: of the commit, as in the request. */
-void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
-                        uint32_t timeout_ms, node_mount_progress_fn progress, node_mount_done_fn done,
-                        void *context);
+ * unmounted all the same, and the view keeps the changes. timeout_ms: of the commit, as in the request.
+ * device: selects one of several mounts at the path, or is 0. */
+void node_mounts_remove(struct node_mounts *mounts, const char *path, uint64_t device,
+                        const struct replica_id *view, uint32_t timeout_ms, node_mount_progress_fn progress,
+                        node_mount_done_fn done, void *context);
 
 struct node_mount_info {
     const char *path;

@@ -176,6 +176,11 @@ struct node_mount *mounts_find(const struct node_mounts *mounts, const char *pat
     return NULL;
 }
 
+bool mounts_is_at(const struct node_mount *mount, const char *path)
+{
+    return !mount->is_lent && mount->state != MOUNT_DETACHED && strcmp(mount->path, path) == 0;
+}
+
 struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view)
 {
     REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)

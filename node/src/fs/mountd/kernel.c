@@ -33,16 +33,17 @@ int mountd_kernel_open(int directory, const char *path, int flags, uint64_t reso
     return syscalls_openat2(directory, path, flags | O_CLOEXEC, resolve | SYSCALLS_RESOLVE_NO_SYMLINKS);
 }
 
-int mountd_kernel_mount_source(const char *path, const char *source, unsigned long flags, uid_t owner)
+int mountd_kernel_mount_source(const char *path, const char *source, unsigned long flags, const char *more,
+                               uid_t owner)
 {
-    char options[128];
+    char options[4096]; /* mount(2) reads at most a page. */
     const int fd = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     int error;
     if (fd < 0)
         return -1;
     snprintf(options, sizeof options,
-             "fd=%d,rootmode=40000,user_id=%u,group_id=0,default_permissions,allow_other", fd,
-             (unsigned)owner);
+             "fd=%d,rootmode=40000,user_id=%u,group_id=0,default_permissions,allow_other%s", fd,
+             (unsigned)owner, more);
     if (mount(source, path, MOUNT_TABLE_VOLUME_TYPE, MS_NOSUID | MS_NODEV | flags, options) == 0)
         return fd;
     error = errno;
@@ -56,7 +57,7 @@ int mountd_kernel_mount(const char *path, const char *volume, bool read_only, ui
     char source[128];
 
     snprintf(source, sizeof source, "remora:%.100s", volume);
-    return mountd_kernel_mount_source(path, source, read_only ? MS_RDONLY : 0, owner);
+    return mountd_kernel_mount_source(path, source, read_only ? MS_RDONLY : 0, "", owner);
 }
 
 /* A second mount of a connection shares the superblock of the first, and so its dentries and inodes

@@ -14,8 +14,10 @@ int mountd_kernel_open(int directory, const char *path, int flags, uint64_t reso
 
 /* Mounts for all users, with nosuid and nodev. The FUSE descriptor is returned to the caller. */
 int mountd_kernel_mount(const char *path, const char *volume, bool read_only, uid_t owner);
-/* The same with the source as the mount table is to show it, and with further flags of mount(2). */
-int mountd_kernel_mount_source(const char *path, const char *source, unsigned long flags, uid_t owner);
+/* The same with the source as the mount table is to show it, and with further flags and options of mount(2).
+ * Each of those options follows a comma. */
+int mountd_kernel_mount_source(const char *path, const char *source, unsigned long flags, const char *more,
+                               uid_t owner);
 /* Raises the read-ahead of the mount with that device number. The reply to INIT would lower it again. */
 int mountd_kernel_tune(dev_t device);
 

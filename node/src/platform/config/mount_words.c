@@ -52,6 +52,15 @@ static bool has_name(const char *word, const char *name)
     return strcspn(word, "=") == strlen(name) && strncmp(word, name, strlen(name)) == 0;
 }
 
+bool mount_words_has_option(const char *word)
+{
+    MOUNT_OPTIONS_EACH (option)
+        if ((option->traits & MOUNT_OPTION_IS_WORD) && has_name(word, option->name))
+            return true;
+
+    return has_name(word, "ro") || has_name(word, "rw") || has_name(word, "sub") || has_name(word, "create");
+}
+
 static int read_writable(struct mount_words *words, char *message)
 {
     if (words->options.version.kind != REPLICA_VIEW_LATEST)

@@ -34,5 +34,7 @@ int mount_words_parse(const char *text, struct mount_words *ret_words,
  * The directory stays empty. */
 int mount_words_parse_list(const char *source, const char *const *options, size_t options_n,
                            struct mount_words *ret_words, char ret_message[MOUNT_WORDS_MESSAGE_MAX]);
+/* Whether a word names an option, whatever its value is. */
+bool mount_words_has_option(const char *word);
 
 #endif

@@ -469,8 +469,11 @@ void api_mount_remove(struct api_call *call)
     struct node_mounts *mounts = node_get_mounts(api_node(call->api));
     struct replica_view *view;
     struct mounting *mounting;
+    uint64_t device = 0;
     bool has_view = api_params_has(call, "view");
     if (has_view && api_params_get_view(call, &view) != 0)
+        return;
+    if (API_PARAMS(call, API_UINT("device", &device, UINT64_MAX)) != 0)
         return;
     mounting = new_mounting(call);
     if (mounting == NULL || (!has_view && !may_remove_path(call, mounting->path)))
@@ -478,7 +481,7 @@ void api_mount_remove(struct api_call *call)
     mounting->is_done = false;
     if (has_view)
         mounting->view = replica_view_info(view)->options.id;
-    node_mounts_remove(mounts, has_view ? NULL : mounting->path, &mounting->view, call->timeout_ms,
+    node_mounts_remove(mounts, has_view ? NULL : mounting->path, device, &mounting->view, call->timeout_ms,
                        on_mount_progress, reply_unmounted, mounting);
 }
 

@@ -397,8 +397,9 @@ static const struct replica_view_info *find_view(const struct node_mount *mount)
             replica_view_find(views, &info->options.id) == NULL)
             continue;
 
+        /* An earlier mount of the path keeps its view for as long as programs have that mount. */
         const struct node_mount *user = mounts_find_view(mount->mounts, &info->options.id);
-        if (user == NULL || !user->outlives_path)
+        if (user == NULL || (!user->outlives_path && user->state != MOUNT_LIVE))
             return info;
     }
     return NULL;
@@ -567,13 +568,24 @@ static struct node_mount *find_same(const struct node_mounts *mounts,
     return mount;
 }
 
-/* Returns false if a mount stays at that path. */
-static bool vacate_path(struct node_mounts *mounts, const char *path)
+/* A supervisor mounts only where its kernel table has no volume. So an earlier mount of that path that is still
+ * connected lives on in another namespace, as in a job or a container, and is served beside the new one. */
+static bool may_stay_beside(const struct node_mount *mount, const struct node_mount_options *options)
 {
-    struct node_mount *mount = mounts_find(mounts, path, false);
-    if (mount == NULL || !mount->is_displaced || mount->state != MOUNT_LIVE)
-        return mount == NULL;
-    mount_end_displaced(mount);
+    return options->supervised && mount->options.supervised && mount->options.user == options->user &&
+           mount->state == MOUNT_LIVE && !mount_session_is_disconnected(mount);
+}
+
+/* Returns false if a mount at that path is in the way. */
+static bool vacate_path(struct node_mounts *mounts, const struct node_mount_request *request)
+{
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
+        if (!mounts_is_at(mount, request->path) || may_stay_beside(mount, &request->options))
+            continue;
+        if (!mount->is_displaced || mount->state != MOUNT_LIVE)
+            return false;
+        mount_end_displaced(mount);
+    }
     return true;
 }
 
@@ -609,8 +621,7 @@ void node_mounts_add(struct node_mounts *mounts, const struct node_mount_request
 
     const struct node_mount_options *options = &request->options;
     bool is_lent = !replica_id_is_zero(&request->view);
-    bool exists =
-        is_lent ? mounts_find_view(mounts, &request->view) != NULL : !vacate_path(mounts, request->path);
+    bool exists = is_lent ? mounts_find_view(mounts, &request->view) != NULL : !vacate_path(mounts, request);
     const struct mount_asker asker = {
         .ret_view = ret_view, .done = done, .context = context, .progress = request->progress};
     struct node_mount *same = is_lent ? NULL : find_same(mounts, request);

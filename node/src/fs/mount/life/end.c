@@ -322,12 +322,21 @@ void mount_end_displaced(struct node_mount *mount)
         finish(mount);
 }
 
-void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
-                        uint32_t timeout_ms, node_mount_progress_fn progress, node_mount_done_fn done,
-                        void *context)
+/* device: 0 for any. */
+static struct node_mount *find_at_path(const struct node_mounts *mounts, const char *path, uint64_t device)
+{
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
+        if (mounts_is_at(mount, path) && (device == 0 || mount->saved.device == device))
+            return mount;
+    return NULL;
+}
+
+void node_mounts_remove(struct node_mounts *mounts, const char *path, uint64_t device,
+                        const struct replica_id *view, uint32_t timeout_ms, node_mount_progress_fn progress,
+                        node_mount_done_fn done, void *context)
 {
     struct node_mount *mount =
-        path != NULL ? mounts_find(mounts, path, false) : mounts_find_view(mounts, view);
+        path != NULL ? find_at_path(mounts, path, device) : mounts_find_view(mounts, view);
     char message[NODE_MOUNT_PATH_MAX + 128];
     if (path == NULL && mount != NULL && !mount->is_lent)
         mount = NULL; /* it has a path of its own, and the right to that is checked */

@@ -22,7 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LAYERS_MAX  100 /* mounts that lie dead over one another: more than restarts leave */
+#define LAYERS_MAX 100 /* mounts that lie dead over one another: more than restarts leave */
 
 extern char **environ;
 
@@ -143,6 +143,18 @@ bool mount_point_is_listed(const char *path)
     return is_found;
 }
 
+bool mount_point_is_idle_automount(const char *path)
+{
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *top = mount_table_find_path(&table, path);
+    const bool is_idle = top != NULL && strcmp(top->type, "autofs") == 0;
+
+    mount_table_close(&table);
+    return is_idle;
+}
+
 bool mount_point_is_in_volume(const char *path)
 {
     struct mount_table table;
@@ -167,7 +179,7 @@ bool mount_point_is_in_volume(const char *path)
 static uint64_t find_device_at(int directory, const char *path, int flags)
 {
     struct statx status;
-    if (statx(directory, path, AT_STATX_DONT_SYNC | flags, 0, &status) != 0)
+    if (statx(directory, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT | flags, 0, &status) != 0)
         return 0;
     return makedev(status.stx_dev_major, status.stx_dev_minor);
 }
@@ -177,20 +189,33 @@ uint64_t mount_point_find_device(const char *path)
     return find_device_at(AT_FDCWD, path, 0);
 }
 
-/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root.
+/* A FUSE mount that does not admit the caller tells no type, but the root of a volume is a directory. */
+static bool is_directory(int fd)
+{
+    struct statx status;
+
+    if (statx(fd, "", AT_STATX_DONT_SYNC | AT_EMPTY_PATH, 0, &status) != 0 || !(status.stx_mask & STATX_TYPE))
+        return true;
+    return S_ISDIR(status.stx_mode);
+}
+
+/* O_PATH only looks the name up, whereas realpath(3) may ask for the attributes of the mount's root, and
+ * O_DIRECTORY would trigger an automount.
  * Returns EAGAIN if the directory's device has changed meanwhile, because the kernel names the root of a
  * detached mount "/". */
 static int try_resolve(const char *directory, char ret_path[PATH_MAX])
 {
     char link[32];
 
-    const int fd = open(directory, O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int fd = open(directory, O_PATH | O_CLOEXEC);
     if (fd < 0)
         return errno;
 
     snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
     const ssize_t n = readlink(link, ret_path, PATH_MAX - 1);
     int error = n < 0 ? errno : 0;
+    if (error == 0 && !is_directory(fd))
+        error = ENOTDIR;
 
     /* While the descriptor is open, no other mount can get its device number. */
     if (error == 0 && find_device_at(fd, "", AT_EMPTY_PATH) != mount_point_find_device(directory))

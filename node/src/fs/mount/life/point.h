@@ -29,11 +29,14 @@ enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms)
 bool mount_point_is_dead(const char *path);
 /* Whether anything is mounted at path, as the kernel lists it: no file system is asked. */
 bool mount_point_is_listed(const char *path);
+/* Whether opening the path would make an automounter mount something there; likewise. */
+bool mount_point_is_idle_automount(const char *path);
 /* Whether the path is, or lies in, the mount of a volume; likewise. */
 bool mount_point_is_in_volume(const char *path);
 /* The st_dev of the mount at path, which need not be served yet. Returns 0 if the path leads nowhere. */
 uint64_t mount_point_find_device(const char *path);
-/* Resolves a directory as realpath(3) does, but makes no call into a volume that is mounted there. Returns 0 or an errno. */
+/* Resolves a directory as realpath(3) does, but makes no call into a volume that is mounted there, and triggers no
+ * automount there. Returns 0 or an errno. */
 int mount_point_resolve(const char *directory, char ret_path[PATH_MAX]);
 /* Whether a mount at the resolved path would cover the directory. */
 bool mount_point_covers(const char *path, const char *directory);

@@ -86,14 +86,15 @@ bool node_mounts_give_up(struct node_mounts *mounts, const void *context)
     return false;
 }
 
-void node_mounts_remove(struct node_mounts *mounts, const char *path, const struct replica_id *view,
-                        uint32_t timeout_ms, node_mount_progress_fn progress, node_mount_done_fn done,
-                        void *context)
+void node_mounts_remove(struct node_mounts *mounts, const char *path, uint64_t device,
+                        const struct replica_id *view, uint32_t timeout_ms, node_mount_progress_fn progress,
+                        node_mount_done_fn done, void *context)
 {
     (void)mounts;
     (void)timeout_ms;
     (void)progress;
     (void)path;
+    (void)device;
     (void)view;
     done(context, REPLICA_E_REFUSED, MESSAGE);
 }

@@ -145,10 +145,13 @@ void background_left_await_lines(const struct cli *cli)
     }
 }
 
+/* The node may also serve a previous mount of that path, which a job or a container has kept. */
 static bool is_served(const struct background_summary *summary, const char *path)
 {
+    const dev_t device = mount_table_find_device(path);
+
     CLI_EACH (mount, summary->mounts, "mounts")
-        if (strcmp(cli_value_text(mount, "path"), path) == 0)
+        if (device != 0 && cli_value_number(mount, "device") == device)
             return true;
     return false;
 }
@@ -170,7 +173,7 @@ void background_left_add_lines(const struct cli *cli, struct background_summary 
                 &summary->problems,
                 "calls in %s wait until the node serves %s; `remora ls %s` shows the obstacle", line.path,
                 line.source, node_quote_path(line.source).text);
-        else if (line.is_at_boot)
+        else if (line.is_at_boot && !mount_point_is_idle_automount(line.path))
             background_summary_add(&summary->problems,
                                    "%s is in " FSTAB_FILE ", but is not mounted; run `mount %s`", line.path,
                                    node_quote_path(line.path).text);

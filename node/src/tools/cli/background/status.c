@@ -2,6 +2,7 @@
 #include "client/client.h"
 #include "client/socket_path.h"
 #include "platform/process/advice.h"
+#include "platform/process/mount_table.h"
 #include "replica/plural.h"
 #include "tools/cli/background/beneath.h"
 #include "tools/cli/background/commands.h"
@@ -53,20 +54,34 @@ static void print_health(const struct background_summary *summary)
            cli_value_label(info, "endpoint"));
 }
 
+/* A run's mount is always private. Any other one may have been unmounted here, while a job keeps its copy. */
+static bool is_only_elsewhere(const struct mount_table *table, const struct cli_value *mount)
+{
+    const dev_t device = (dev_t)cli_value_number(mount, "device");
+
+    return !cli_value_bool(mount, "lent") && device != 0 && !mount_table_has_device(table, device);
+}
+
 static void print_mounted(const struct background_summary *summary)
 {
     struct background_topic topic = {0};
+    struct mount_table table;
 
+    const bool has_table = mount_table_read(0, &table);
     CLI_EACH (mount, summary->mounts, "mounts") {
         const struct cli_value *origin = cli_value_get(mount, "origin");
         const char *source =
             origin != NULL ? cli_value_label(origin, "url") : cli_value_label(mount, "volume");
         const char *version = cli_value_label(mount, "at");
+        const bool is_elsewhere = has_table && is_only_elsewhere(&table, mount);
 
-        background_summary_add(&topic, "%s%s%s at %s%s", source, version[0] != '\0' ? "@" : "", version,
+        background_summary_add(&topic, "%s%s%s at %s%s%s", source, version[0] != '\0' ? "@" : "", version,
                                cli_value_label(mount, "path"),
-                               cli_value_bool(mount, "read_only") ? " (read-only)" : "");
+                               cli_value_bool(mount, "read_only") ? " (read-only)" : "",
+                               is_elsewhere ? ", only in another mount namespace" : "");
     }
+
+    mount_table_close(&table);
     print_topic("mounted", &topic);
 }
 

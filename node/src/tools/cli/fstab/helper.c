@@ -1,13 +1,17 @@
-/* mount.remora SOURCE DIR [-sfnv] [-o OPTIONS], as mount(8) calls its external helpers. */
+/* mount.remora SOURCE DIR [-sfnv] [-N NAMESPACE] [-o OPTIONS], as mount(8) calls its external helpers. */
 #include "fs/mount/life/hidden.h"
 #include "fs/mount/life/seal.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/fstab/invocation.h"
 #include "tools/cli/fstab/lines.h"
 #include "tools/cli/fstab/programs.h"
 #include "tools/cli/fstab/supervisor.h"
 #include "tools/cli/mount/covered.h"
 #include "tools/cli/mount/dead.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <sched.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -19,19 +23,25 @@ enum { EXIT_MOUNTED = 0, EXIT_USAGE = 1, EXIT_NOT_MOUNTED = 32 };
 
 struct arguments {
     const char *source, *directory, *options;
-    bool is_fake; /* -f: everything but the mount itself */
+    const char *namespace; /* -N: the file of a mount namespace, or NULL */
+    bool is_fake;          /* -f: everything but the mount itself */
+    bool is_sloppy;        /* -s: unknown options are ignored */
 };
 
 static bool read_arguments(int argc, char **argv, struct arguments *arguments)
 {
-    /* -s, -n, -v and -t change nothing here. */
-    for (int flag; (flag = getopt(argc, argv, "sfnvo:t:")) != -1;) {
+    /* -n, -v and -t change nothing here. */
+    for (int flag; (flag = getopt(argc, argv, "sfnvN:o:t:")) != -1;) {
         if (flag == '?')
             return false;
         if (flag == 'o')
             arguments->options = optarg;
+        if (flag == 'N')
+            arguments->namespace = optarg;
         if (flag == 'f')
             arguments->is_fake = true;
+        if (flag == 's')
+            arguments->is_sloppy = true;
     }
 
     if (argc - optind != 2)
@@ -41,90 +51,68 @@ static bool read_arguments(int argc, char **argv, struct arguments *arguments)
     return true;
 }
 
-/* mount(8) replaces a source that happens to name a file with that file's absolute path. systemd runs it in the
- * root directory, so that befalls the volume "models" wherever /models exists. line: of the directory, or NULL. */
-static const char *restore_source(const char *source, const struct fstab_line *line)
+/* Returns 0 or an errno. */
+static int enter_namespace(const char *file)
 {
-    char path[PATH_MAX];
+    const int namespace = open(file, O_RDONLY | O_CLOEXEC);
+    if (namespace < 0)
+        return errno;
 
-    if (source[0] != '/')
-        return source;
-    if (line != NULL && realpath(line->source, path) != NULL && strcmp(path, source) == 0)
-        return line->source;
-
-    const char *name = strrchr(source, '/') + 1;
-    if (realpath(name, path) != NULL && strcmp(path, source) == 0)
-        return name;
-    return source;
+    const int error = setns(namespace, CLONE_NEWNS) == 0 ? 0 : errno;
+    close(namespace);
+    return error;
 }
 
-static bool lists_shared(char *options)
+/* `mount -a` skips a line that is mounted. But before util-linux 2.42, it fails to recognize that line if the
+ * source happens to name a file. */
+static bool is_to_skip(const struct fstab_invocation *invocation, const char *path)
 {
-    while (options != NULL)
-        if (strcmp(strsep(&options, ","), "shared") == 0)
-            return true;
-    return false;
-}
+    struct mount_table table;
 
-/* Whether the command line of the parent, which is mount(8), has that word among its options. */
-static bool parent_says_shared(void)
-{
-    char path[32], *word = NULL;
-    size_t size = 0;
-    bool is_list = false, is_found = false;
+    (void)mount_table_read(0, &table);
+    const struct mount_table_entry *mount = mount_table_find_volume(&table, path);
+    const bool is_mounted = mount != NULL && strcmp(mount->source, invocation->source) == 0;
 
-    snprintf(path, sizeof path, "/proc/%d/cmdline", (int)getppid());
-    FILE *words = fopen(path, "re");
-    if (words == NULL)
-        return false;
-
-    while (!is_found && getdelim(&word, &size, '\0', words) > 0) {
-        const bool is_short = word[0] == '-' && word[1] != '-';
-
-        if (is_list)
-            is_found = lists_shared(word);
-        else if (strncmp(word, "--options=", strlen("--options=")) == 0)
-            is_found = lists_shared(word + strlen("--options="));
-        else if (is_short && word[1] == 'o')
-            is_found = lists_shared(word + strlen("-o"));
-
-        is_list = !is_list && (strcmp(word, "--options") == 0 || (is_short && word[strlen(word) - 1] == 'o'));
-    }
-
-    free(word);
-    fclose(words);
-    return is_found;
-}
-
-/* mount(8) takes "shared" for a kind of propagation, and withholds it from its helpers. The mount would then
- * silently lack the consistency that the operator has asked for. Returns the options to the caller, or NULL. */
-static char *restore_options(const char *options, const char *source, const struct fstab_line *line)
-{
-    const bool is_of_line = line != NULL && strcmp(line->source, source) == 0;
-    const bool is_shared = (is_of_line && line->says_shared) || parent_says_shared();
-    char *restored;
-
-    return asprintf(&restored, "%s%s", options, is_shared ? ",shared" : "") < 0 ? NULL : restored;
+    mount_table_close(&table);
+    return is_mounted && invocation->is_for_all;
 }
 
 /* The directory of a line is bare during each boot, so it is sealed, unless it has another use. */
-static int cover_directory(const struct fstab_request *request, bool has_line)
+static void seal_directory(const char *path)
+{
+    struct fstab_line line;
+
+    if (!fstab_lines_find(path, &line) || !cli_covered_is_empty(path))
+        return;
+
+    const int beneath = mount_hidden_open(path);
+    mount_seal_apply(beneath, true);
+    close(beneath);
+}
+
+static int cover_directory(const struct fstab_request *request, const struct fstab_invocation *invocation)
 {
     const char *path = request->words.directory;
 
     (void)cli_dead_remove(path);
+    if (is_to_skip(invocation, path))
+        return EXIT_MOUNTED;
     if (mount_table_find_device(path) != 0)
         return cli_fail(EXIT_NOT_MOUNTED, "%s: a volume is mounted there already", path);
 
     const bool hides_files = cli_covered_has_files(path);
-    if (has_line && cli_covered_is_empty(path)) {
-        const int beneath = mount_hidden_open(path);
-        mount_seal_apply(beneath, true);
-        close(beneath);
-    }
+    seal_directory(path);
 
-    if (!fstab_supervisor_start(request))
+    /* With nofail, mount(8) reports no error for a device that does not exist. */
+    const enum fstab_outcome outcome = fstab_supervisor_start(request);
+    if (outcome == FSTAB_NO_VOLUME && request->may_be_missing)
+        return EXIT_MOUNTED;
+    if (outcome != FSTAB_MOUNTED && outcome != FSTAB_WAITING)
         return EXIT_NOT_MOUNTED;
+
+    if (outcome == FSTAB_WAITING)
+        cli_warn("%s is mounted, but its calls wait until the node serves %s; see `remora status`", path,
+                 request->source);
     if (request->wants_privileges)
         cli_warn("%s is mounted with nosuid and nodev, or any writer of the volume could become root", path);
     if (hides_files)
@@ -132,27 +120,25 @@ static int cover_directory(const struct fstab_request *request, bool has_line)
     return EXIT_MOUNTED;
 }
 
-/* line: of the directory, or NULL. */
-static int mount_directory(const struct arguments *arguments, const char *path, const struct fstab_line *line)
+static int mount_directory(const struct arguments *arguments, const char *path)
 {
-    char message[MOUNT_WORDS_MESSAGE_MAX];
+    char message[MOUNT_WORDS_MESSAGE_MAX], *options;
+    struct fstab_invocation invocation;
     struct fstab_request request;
     int code = EXIT_MOUNTED;
 
-    const char *source = restore_source(arguments->source, line);
-    if (source[0] == '/')
+    fstab_invocation_recover(arguments->source, path, &invocation);
+    if (invocation.source[0] == '/')
         return cli_fail(EXIT_USAGE, "%s is a path, and not a volume; write " MOUNT_WORDS_SCHEME "VOL",
-                        source);
-
-    char *options = restore_options(arguments->options, source, line);
-    if (options == NULL)
+                        invocation.source);
+    if (asprintf(&options, "%s%s", arguments->options, invocation.says_shared ? ",shared" : "") < 0)
         return cli_no_memory();
 
-    if (fstab_request_parse(source, options, &request, message) != 0) {
+    if (fstab_request_parse(invocation.source, options, arguments->is_sloppy, &request, message) != 0) {
         code = cli_fail(EXIT_USAGE, "%s", message);
     } else if (!arguments->is_fake) {
         strcpy(request.words.directory, path);
-        code = cover_directory(&request, line != NULL);
+        code = cover_directory(&request, &invocation);
     }
 
     free(options);
@@ -162,7 +148,6 @@ static int mount_directory(const struct arguments *arguments, const char *path, 
 int fstab_helper_main(int argc, char **argv)
 {
     struct arguments arguments = {.options = ""};
-    struct fstab_line line;
     char path[PATH_MAX];
 
     if (!read_arguments(argc, argv, &arguments))
@@ -170,9 +155,14 @@ int fstab_helper_main(int argc, char **argv)
     if (geteuid() != 0)
         return cli_fail(EXIT_USAGE, "only root can mount for all users; `remora mount` makes your own mount");
 
-    const int error = mount_point_resolve(arguments.directory, path);
+    int error = arguments.namespace != NULL ? enter_namespace(arguments.namespace) : 0;
+    if (error != 0)
+        return cli_fail(EXIT_NOT_MOUNTED, "cannot enter the mount namespace %s: %s", arguments.namespace,
+                        strerror(error));
+
+    error = mount_point_resolve(arguments.directory, path);
     if (error != 0)
         return cli_fail(EXIT_NOT_MOUNTED, "%s: %s", arguments.directory, strerror(error));
 
-    return mount_directory(&arguments, path, fstab_lines_find(path, &line) ? &line : NULL);
+    return mount_directory(&arguments, path);
 }

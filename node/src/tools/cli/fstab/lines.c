@@ -8,9 +8,19 @@
 
 static void describe_line(const struct mntent *entry, struct fstab_line *line)
 {
+    char written[PATH_MAX];
+
     line->source = entry->mnt_fsname;
-    if (mount_point_resolve(entry->mnt_dir, line->path) != 0)
-        snprintf(line->path, sizeof line->path, "%s", entry->mnt_dir);
+    if (line->prefix != NULL)
+        snprintf(written, sizeof written, "%s/%s", line->prefix, entry->mnt_dir);
+    else
+        snprintf(written, sizeof written, "%s", entry->mnt_dir);
+
+    /* A lookup of a path that ends with a slash would trigger an automount. */
+    for (size_t n = strlen(written); n > 1 && written[n - 1] == '/'; n--)
+        written[n - 1] = '\0';
+    if (mount_point_resolve(written, line->path) != 0)
+        strcpy(line->path, written);
 
     line->is_at_boot = hasmntopt(entry, "noauto") == NULL;
     line->says_shared = hasmntopt(entry, "shared") != NULL;
@@ -30,7 +40,7 @@ bool fstab_lines_next(struct fstab_line *line)
     struct mntent entry;
 
     if (line->file == NULL)
-        line->file = setmntent(FSTAB_FILE, "re");
+        line->file = setmntent(line->table != NULL ? line->table : FSTAB_FILE, "re");
     if (line->file == NULL)
         return false;
 
@@ -48,7 +58,7 @@ bool fstab_lines_next(struct fstab_line *line)
 
 bool fstab_lines_find(const char *path, struct fstab_line *ret_line)
 {
-    ret_line->file = NULL;
+    *ret_line = (struct fstab_line){0};
 
     while (fstab_lines_next(ret_line)) {
         if (strcmp(ret_line->path, path) == 0) {

@@ -14,6 +14,9 @@
  *
  * The strings are valid until the next call. */
 struct fstab_line {
+    const char *table;  /* The caller may name another file here … */
+    const char *prefix; /* … and a directory that precedes all paths, as `mount --target-prefix` does. */
+
     const char *source;
     char path[PATH_MAX]; /* as mount_point_resolve makes it, or as it is written if it does not exist */
     const char *socket;  /* of its node */

@@ -2,6 +2,7 @@
  *
  *   helper.c       `mount.remora`, which mount(8) runs for the type remora
  *   generator.c    `remora-generator`, with which systemd orders those mounts after the node
+ *   invocation.h   what mount(8) does not pass on to its helper
  *   request.h      the source and the options of a mount
  *   supervisor.h   the process that stays with a mount
  *   lines.h        the lines of /etc/fstab

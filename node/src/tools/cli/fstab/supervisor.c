@@ -45,7 +45,7 @@ static uint64_t find_mount_id(const char *path)
 {
     struct statx status = {0};
 
-    (void)statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, MOUNT_ID_UNIQUE, &status);
+    (void)statx(AT_FDCWD, path, AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT, MOUNT_ID_UNIQUE, &status);
     return status.stx_mnt_id;
 }
 
@@ -57,7 +57,8 @@ static bool attach_mount(struct supervisor *supervisor)
     assert(supervisor->fuse < 0);
 
     /* `mount -a` recognizes a line that is mounted by its source. */
-    supervisor->fuse = mountd_kernel_mount_source(supervisor->path, request->source, request->flags, 0);
+    supervisor->fuse =
+        mountd_kernel_mount_source(supervisor->path, request->source, request->flags, request->labels, 0);
     if (supervisor->fuse < 0)
         return false;
 
@@ -125,17 +126,41 @@ static int create_mount(struct supervisor *supervisor, const struct mount_words 
     return error;
 }
 
-/* Offers the descriptor to the connected node. Returns 0 or an exit code. */
-static int offer_mount(struct supervisor *supervisor)
+/* A job or a container may have kept the directory's previous mount, which then has made no last commit. The new
+ * mount must show the files that were written before the unmount. After a failure, the node commits them later. */
+static void commit_previous_mounts(struct supervisor *supervisor)
+{
+    struct remora *remora = supervisor->cli.remora;
+    struct cli_value *list = NULL;
+
+    (void)cli_call_bare(remora, "mount.list", NULL, -1, &list);
+    CLI_EACH (mount, list, "mounts") {
+        const bool is_previous = cli_value_bool(mount, "supervised") &&
+                                 strcmp(cli_value_text(mount, "path"), supervisor->path) == 0;
+        const bool is_automatic =
+            strcmp(cli_value_text(mount, "commit"), "auto") == 0 && !cli_value_bool(mount, "held");
+
+        if (is_previous && is_automatic &&
+            cli_value_number(mount, "dirty") + cli_value_number(mount, "committing") > 0)
+            (void)cli_call_bare(remora, "view.commit",
+                                FIELDS(cli_value_pick(mount, "view"), field_bool("automatic", true),
+                                       field_uint("timeout_ms", ATTEMPT_MS)),
+                                -1, NULL);
+    }
+    cli_value_destroy(&list);
+}
+
+/* Offers the descriptor to the connected node. */
+static enum fstab_outcome offer_mount(struct supervisor *supervisor)
 {
     struct mount_words words = supervisor->request->words;
     struct cli *cli = &supervisor->cli;
 
-    int code = 0;
-    if (words.url[0] != '\0')
-        code = cli_resolve_mount(cli, &words);
+    const int code = words.url[0] != '\0' ? cli_resolve_mount(cli, &words) : 0;
     if (code != 0)
-        return code;
+        return code == CLI_UNAVAILABLE ? FSTAB_WAITING : FSTAB_FAILED;
+
+    commit_previous_mounts(supervisor);
 
     /* The node learns of an unmount a moment after umount(8) has returned. */
     int error = create_mount(supervisor, &words);
@@ -144,13 +169,12 @@ static int offer_mount(struct supervisor *supervisor)
         usleep(CHECK_MS * 1000);
         error = create_mount(supervisor, &words);
     }
+    if (error == 0)
+        return FSTAB_MOUNTED;
 
-    if (error == REPLICA_E_EXISTS)
-        return cli_fail(CLI_REFUSED,
-                        "%s: the previous mount is still in use, by a container or after a lazy unmount; end "
-                        "its users, or cut them off with `remora umount --force`",
-                        supervisor->path);
-    return error == 0 ? 0 : cli_fail(cli_exit_of(error), "%s", remora_error(cli->remora));
+    if (cli_fail(cli_exit_of(error), "%s", remora_error(cli->remora)) == CLI_UNAVAILABLE)
+        return FSTAB_WAITING;
+    return error == REPLICA_E_NOTFOUND || error == REPLICA_E_DELETED ? FSTAB_NO_VOLUME : FSTAB_FAILED;
 }
 
 /* Returns an error of remora.h. */
@@ -161,8 +185,7 @@ static int ask_whether_served(struct supervisor *supervisor, bool *ret_is_served
     const int error = cli_call_bare(supervisor->cli.remora, "mount.list", NULL, -1, &list);
     *ret_is_served = false;
     CLI_EACH (mount, list, "mounts")
-        if (cli_value_bool(mount, "supervised") &&
-            strcmp(cli_value_text(mount, "path"), supervisor->path) == 0)
+        if (cli_value_number(mount, "device") == supervisor->device)
             *ret_is_served = true;
 
     cli_value_destroy(&list);
@@ -188,17 +211,18 @@ static void become_served(struct supervisor *supervisor)
         supervisor->node = (struct stat){0};
 }
 
-/* Returns 0 or an exit code. */
-static int try_serving(struct supervisor *supervisor)
+static enum fstab_outcome try_serving(struct supervisor *supervisor)
 {
-    if (!connect_node(supervisor))
-        return cli_fail(CLI_UNAVAILABLE, "no node answers at %s", supervisor->socket);
+    if (!connect_node(supervisor)) {
+        cli_fail(CLI_UNAVAILABLE, "no node answers at %s", supervisor->socket);
+        return FSTAB_WAITING;
+    }
 
-    const int code = offer_mount(supervisor);
+    const enum fstab_outcome outcome = offer_mount(supervisor);
     cli_disconnect(&supervisor->cli);
-    if (code == 0)
+    if (outcome == FSTAB_MOUNTED)
         become_served(supervisor);
-    return code;
+    return outcome;
 }
 
 /* A new node has either resumed the mount, or the mount is dead. Returns false if the supervisor has no mount
@@ -254,7 +278,7 @@ static void supervise(struct supervisor *supervisor)
             continue;
 
         waited_ms = 0;
-        if (try_serving(supervisor) == 0)
+        if (try_serving(supervisor) == FSTAB_MOUNTED)
             syslog(LOG_INFO, "%s: the node serves %s", supervisor->path, supervisor->request->source);
     }
 }
@@ -271,7 +295,7 @@ static void leave_caller(void)
     close(nowhere);
 }
 
-/* verdict: a pipe, which takes the exit code of the first attempt. */
+/* verdict: a pipe, which takes the outcome of the first attempt. */
 static _Noreturn void run_supervisor(struct supervisor *supervisor, int verdict)
 {
     (void)setsid();
@@ -279,37 +303,40 @@ static _Noreturn void run_supervisor(struct supervisor *supervisor, int verdict)
     signal(SIGPIPE, SIG_IGN);
     openlog(FSTAB_HELPER_NAME, LOG_PID, LOG_DAEMON);
 
-    const uint8_t code = (uint8_t)try_serving(supervisor);
+    const uint8_t outcome = (uint8_t)try_serving(supervisor);
     leave_caller();
 
     /* If the caller has stopped waiting, it has reported a mount, which must therefore stay. */
-    const bool is_heard = write(verdict, &code, sizeof code) == sizeof code;
+    const bool is_heard = write(verdict, &outcome, sizeof outcome) == sizeof outcome;
     close(verdict);
-    if (code == CLI_DONE || code == CLI_UNAVAILABLE || !is_heard)
+    if (outcome == FSTAB_MOUNTED || outcome == FSTAB_WAITING || !is_heard)
         supervise(supervisor);
     _exit(0);
 }
 
-/* Returns the exit code of the first attempt. One that is still under way counts as CLI_UNAVAILABLE. */
-static int await_verdict(int verdict)
+/* A first attempt that is still under way counts as FSTAB_WAITING. */
+static enum fstab_outcome await_verdict(int verdict)
 {
     struct pollfd answer = {.fd = verdict, .events = POLLIN};
-    uint8_t code;
+    uint8_t outcome;
 
     if (poll(&answer, 1, VERDICT_MS) != 1)
-        return CLI_UNAVAILABLE;
-    if (read(verdict, &code, sizeof code) != sizeof code)
-        return cli_fail(CLI_FAILED, "the process that supervises the mount has ended");
-    return code;
+        return FSTAB_WAITING;
+    if (read(verdict, &outcome, sizeof outcome) == sizeof outcome)
+        return (enum fstab_outcome)outcome;
+
+    cli_fail(CLI_FAILED, "the process that supervises the mount has ended");
+    return FSTAB_FAILED;
 }
 
-/* Returns the exit code of the first attempt. */
-static int fork_supervisor(struct supervisor *supervisor)
+static enum fstab_outcome fork_supervisor(struct supervisor *supervisor)
 {
     int ends[2];
 
-    if (pipe2(ends, O_CLOEXEC) != 0)
-        return cli_fail(CLI_FAILED, "cannot create a pipe: %s", strerror(errno));
+    if (pipe2(ends, O_CLOEXEC) != 0) {
+        cli_fail(CLI_FAILED, "cannot create a pipe: %s", strerror(errno));
+        return FSTAB_FAILED;
+    }
 
     const pid_t child = fork();
     if (child == 0) {
@@ -321,12 +348,12 @@ static int fork_supervisor(struct supervisor *supervisor)
 
     close(ends[1]);
     close(supervisor->fuse);
-    const int code = child > 0 ? await_verdict(ends[0]) : CLI_FAILED;
+    const enum fstab_outcome outcome = child > 0 ? await_verdict(ends[0]) : FSTAB_FAILED;
     close(ends[0]);
-    return code;
+    return outcome;
 }
 
-bool fstab_supervisor_start(const struct fstab_request *request)
+enum fstab_outcome fstab_supervisor_start(const struct fstab_request *request)
 {
     struct supervisor supervisor = {.request = request,
                                     .path = request->words.directory,
@@ -340,16 +367,11 @@ bool fstab_supervisor_start(const struct fstab_request *request)
 
     if (!attach_mount(&supervisor)) {
         cli_fail(CLI_FAILED, "cannot mount at %s through /dev/fuse: %s", supervisor.path, strerror(errno));
-        return false;
+        return FSTAB_FAILED;
     }
 
-    const int code = fork_supervisor(&supervisor);
-    if (code == CLI_UNAVAILABLE)
-        cli_warn("%s is mounted, but its calls wait until the node serves %s; see `remora status`",
-                 supervisor.path, request->source);
-    if (code == CLI_DONE || code == CLI_UNAVAILABLE)
-        return true;
-
-    (void)detach_mount(&supervisor);
-    return false;
+    const enum fstab_outcome outcome = fork_supervisor(&supervisor);
+    if (outcome != FSTAB_MOUNTED && outcome != FSTAB_WAITING)
+        (void)detach_mount(&supervisor);
+    return outcome;
 }

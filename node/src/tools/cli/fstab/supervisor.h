@@ -14,8 +14,14 @@
 
 #include "tools/cli/fstab/request.h"
 
-/* Mounts, starts the supervisor, and waits for its first attempt. Returns whether the directory is mounted,
- * served or not. Failures and warnings are printed. */
-bool fstab_supervisor_start(const struct fstab_request *request);
+enum fstab_outcome {
+    FSTAB_MOUNTED,   /* The node serves it. */
+    FSTAB_WAITING,   /* It is mounted, and its calls wait for a node or a majority. */
+    FSTAB_NO_VOLUME, /* The source does not exist. */
+    FSTAB_FAILED,
+};
+
+/* Mounts, starts the supervisor, and waits for its first attempt. Failures are printed. */
+enum fstab_outcome fstab_supervisor_start(const struct fstab_request *request);
 
 #endif

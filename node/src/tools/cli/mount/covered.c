@@ -12,7 +12,7 @@
 
 int cli_covered_open_plain(const char *path)
 {
-    if (mount_point_is_in_volume(path))
+    if (mount_point_is_in_volume(path) || mount_point_is_idle_automount(path))
         return -1;
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 }

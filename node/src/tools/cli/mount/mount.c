@@ -319,10 +319,12 @@ static bool is_visible(const struct cli *cli, const char *path)
     return is_mounted(path) || cli_mount_probe(path, cli->timeout_ms, &view, text, sizeof text) == 0;
 }
 
-/* Returns 0 or an exit code. */
-static int remove_mount(struct cli *cli, const char *path)
+/* device: 0 for any mount at the path. Returns 0 or an exit code. */
+static int remove_mount(struct cli *cli, const char *path, dev_t device)
 {
-    return cli_call_method(cli, "mount.remove", FIELDS(field_text("path", path)), NULL);
+    return cli_call_method(
+        cli, "mount.remove",
+        FIELDS(field_text("path", path), field_if(device != 0, field_uint("device", device))), NULL);
 }
 
 /* Whether the node's last error says that it cannot find the mount point. */
@@ -347,7 +349,7 @@ static int create_across_namespaces(struct cli *cli, const struct target *target
     int error = create(cli, target, -1);
     bool is_hidden = error == 0 && !is_visible(cli, target->path);
     bool is_unreachable = needs_root(cli, error) || is_path_error(cli, target, error);
-    if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path) == 0))) {
+    if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path, 0) == 0))) {
         error = create_as_root(cli, target);
         if (error == REPLICA_E_DENIED) /* Root in a container may lack the capability. */
             error = create(cli, target, -1);
@@ -583,31 +585,46 @@ static bool is_only_sealed(struct cli *cli, const char *path)
     return cli_connect(cli) == 0 && !note_listed_view(cli, path);
 }
 
-/* The node would end the session at once, whereas the programs of its own mounts keep their open files. */
-static int check_unused(struct cli *cli, const char *path)
+/* A job or a container may have kept an earlier mount of the line, so the caller's own mount comes first. Returns NULL
+ * if the node has no mount of /etc/fstab at the path. */
+static const struct cli_value *find_supervised(const struct cli_value *list, const char *path)
+{
+    const dev_t device = mount_table_find_device(path);
+    const struct cli_value *found = NULL;
+
+    CLI_EACH (mount, list, "mounts")
+        if (cli_value_bool(mount, "supervised") && strcmp(cli_value_text(mount, "path"), path) == 0 &&
+            (found == NULL || cli_value_number(mount, "device") == device))
+            found = mount;
+    return found;
+}
+
+/* The node ends the session of such a mount at once, whereas the programs of its own mounts keep their open files.
+ * *ret_device is 0 for those. */
+static int check_supervised(struct cli *cli, const char *path, dev_t *ret_device)
 {
     struct cli_value *list = NULL;
     char user[CLI_USER_SIZE];
     int code = 0;
 
     (void)cli_call_try(cli, "mount.list", NULL, &list);
-    CLI_EACH (mount, list, "mounts")
-        if (cli_value_bool(mount, "supervised") && strcmp(cli_value_text(mount, "path"), path) == 0 &&
-            cli_users_find(mount, 0, user))
-            code = cli_fail(CLI_BUSY, "%s is in use by %s; --force unmounts it anyway", path, user);
+    const struct cli_value *mount = find_supervised(list, path);
+    *ret_device = mount != NULL ? (dev_t)cli_value_number(mount, "device") : 0;
+    if (mount != NULL && !cli_flag(cli, "force") && cli_users_find(mount, 0, user))
+        code = cli_fail(CLI_BUSY, "%s is in use by %s; --force unmounts it anyway", path, user);
 
     cli_value_destroy(&list);
     return code;
 }
 
 /* The view may be gone afterwards, so the files that its last commit will leave out are listed first. */
-static int remove_mount_and_tell(struct cli *cli, const char *path)
+static int remove_mount_and_tell(struct cli *cli, const char *path, dev_t device)
 {
     struct replica_path_set abandoned = {0}, refused = {0};
 
     cli_killed_list(cli, &cli->view, CLI_KILLED_ABANDONED, &abandoned);
     cli_killed_list(cli, &cli->view, CLI_KILLED_REFUSED, &refused);
-    const int code = remove_mount(cli, path);
+    const int code = remove_mount(cli, path, device);
     if (code == 0)
         cli_killed_tell_omitted(path, &abandoned, &refused);
 
@@ -621,6 +638,7 @@ static int unmount(struct cli *cli, char path[PATH_MAX], bool *ret_is_by_node)
 {
     const char *written = cli->args.words[0];
     enum mount_point_state state;
+    dev_t device = 0;
     int code, error = 0;
     if (resolve_parent(written, path) != 0 || !is_mounted(path))
         error = resolve(written, path);
@@ -644,12 +662,12 @@ static int unmount(struct cli *cli, char path[PATH_MAX], bool *ret_is_by_node)
     if (state != MOUNT_POINT_ANSWERS) /* No node knows of it any more. */
         return state == MOUNT_POINT_DEAD ? refuse_unmounting(path) : 0;
     code = cli_connect(cli);
-    if (code == 0 && !cli_flag(cli, "force"))
-        code = check_unused(cli, path);
+    if (code == 0)
+        code = check_supervised(cli, path, &device);
     if (code != 0)
         return code;
     note_view(cli, path);
-    code = remove_mount_and_tell(cli, path);
+    code = remove_mount_and_tell(cli, path, device);
     *ret_is_by_node = !is_mounted(path);
     if (*ret_is_by_node)
         return code;

@@ -1,4 +1,4 @@
-"""Large files in read-only mounts: passthrough beside deploys and cold descriptors, preloading, and direct I/O."""
+"""Large files in read-only mounts: passthrough beside deploys and beneath overlays, preloading, and direct I/O."""
 import concurrent.futures
 import contextlib
 import ctypes
@@ -96,43 +96,34 @@ class Deploys(Case):
 
 @needs_passthrough
 class Passthrough(Case):
-    def test_later_opens_have_passthrough_beside_a_cold_descriptor(self):
+    def overlay(self):
+        """Returns an overlay whose lower layer is the mount. It fails with ESTALE if a file's node id changes."""
+        upper, work, top = (self.enterContext(tempfile.TemporaryDirectory(dir=self.cluster.directory)) for _ in range(3))
+        subprocess.run(["mount", "-t", "overlay", "-o", f"lowerdir={self.top},upperdir={upper},workdir={work}", "none", top], check=True)
+        self.addCleanup(subprocess.run, ["umount", top], check=True)
+        return top
+
+    def test_a_file_keeps_its_node_id_while_it_arrives_beneath_a_cold_descriptor(self):
         self.mount("--follow")
-        data, pairs = self.data["table"], []
-        for name, cold in [(name, self.open(name)) for name in ("table", "@current/table")]:
-            fcntl.flock(cold, fcntl.LOCK_EX)
-            self.assertFalse(self.has_passthrough(cold, data))
-            pairs.append((name, cold))
-        self.cache.cli("warm", "v", "table", "--wait")
-        for restarts in False, True:
-            if restarts:
-                self.restart()
-                self.cache.cli("volume", "verify", "v")  # A start ends the checks on which passthrough rests.
-            for name, cold in pairs:
-                later = self.open(name)
-                self.assertTrue(self.has_passthrough(later, data))
-                self.assertEqual(os.fstat(later.fileno()), os.fstat(cold.fileno()))
-                self.assertRaises(BlockingIOError, fcntl.flock, later, fcntl.LOCK_SH | fcntl.LOCK_NB)
-                self.assertFalse(self.has_passthrough(self.open(f"/proc/self/fd/{cold.fileno()}"), data))
-
-    def test_both_ids_of_a_file_open_in_any_order_and_state(self):
-        """O_PATH descriptors, like bind mounts, reach an inode without a lookup."""
-        def reopen(file):
-            fd = os.open(f"/proc/self/fd/{file.fileno()}", os.O_PATH)
-            self.addCleanup(os.close, fd)
-            return f"/proc/self/fd/{fd}"
-
-        self.mount()
-        with self.open("table") as cold:
+        data, paths = self.data["table"], [f"{self.top}/table", f"{self.overlay()}/table"]
+        with self.open(paths[0]) as cold, self.open(paths[1]):
             self.cache.cli("warm", "v", "table", "--wait")
-            with self.open("table") as later:
-                paths = [reopen(cold), reopen(later)]
-        for first, second in paths, paths[::-1]:
-            remora.wait_for("the eviction", lambda: self.cache.cli("evict", "v", check=None) and not self.is_local("table"))
-            with self.open(first):
-                self.cache.cli("warm", "v", "table", "--wait")
-                with self.open(second) as other, self.open(first) as same:
-                    self.assertEqual([self.has_passthrough(file, self.data["table"]) for file in (other, same)], [True, False])
+            self.assertTrue([read(path) for path in paths] == [data] * 2)
+            self.assertEqual(os.readlink(f"/proc/self/fd/{cold.fileno()}"), paths[0])
+
+        def reopens_with_passthrough():
+            with self.open("table") as file:
+                return self.has_passthrough(file, data)
+        remora.wait_for("passthrough after the last cold descriptor", reopens_with_passthrough)
+
+    def test_a_file_keeps_its_node_id_when_its_check_expires_beneath_a_descriptor_with_passthrough(self):
+        self.mount()
+        self.cache.cli("warm", "v", "table", "--wait")
+        path = f"{self.overlay()}/table"
+        self.open(path)
+        self.restart()  # A start ends the checks on which passthrough rests.
+        self.assertTrue(read(path) == self.data["table"])
+        self.assertTrue(self.has_passthrough(self.open("table"), self.data["table"]))
 
     @remora.full("it waits for releases to expire")
     def test_a_mapping_without_a_descriptor_keeps_its_release(self):

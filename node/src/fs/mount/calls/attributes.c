@@ -1,7 +1,6 @@
 /* What the kernel is told of an inode, and the errors that programs see. */
 #include "fs/mount/calls/direct.h"
 #include "fs/mount/kernel/cache.h"
-#include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/kernel/size.h"
 #include "fs/mount/snapshot/changes.h"
 #include "fs/mount/snapshot/shown.h"
@@ -285,7 +284,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
 void mount_attributes_entry(struct node_mount *mount, struct mount_inode *inode, const char *name,
                             uint64_t term, struct fuse_entry_param *ret_entry)
 {
-    *ret_entry = (struct fuse_entry_param){.ino = passthrough_choose_id(mount, inode)};
+    *ret_entry = (struct fuse_entry_param){.ino = inode->number};
     mount_attributes_stat(mount, inode, &ret_entry->attr);
     ret_entry->entry_timeout = mount_cache_name_s(mount, term, inode, name);
     ret_entry->attr_timeout = mount_cache_attributes_s(mount, term, inode);

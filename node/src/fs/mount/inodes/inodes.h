@@ -62,14 +62,14 @@ static inline bool mount_found_is_twin(const struct mount_found *found)
     return found->object != 0 && replica_id_is_zero(&found->object_id);
 }
 
-/* Files of this size are taken for weights or shards. Passthrough matters more for them than growth and cached names. */
+/* Files of this size are taken for weights or shards. Passthrough matters more for them than growth. */
 #define MOUNT_LARGE_MIN ((uint64_t)16 << 20)
 static inline bool mount_found_is_large(const struct mount_found *found)
 {
     return found->kind == REPLICA_KIND_FILE && !found->draft && found->size >= MOUNT_LARGE_MIN;
 }
 
-/* Converts the number of a large file to its second node id (passthrough.h), and back. */
+/* Converts the number of a large file to its alias (passthrough.h), and back. */
 static inline uint64_t mount_inodes_alias(uint64_t id)
 {
     return id ^ (uint64_t)1 << 63;

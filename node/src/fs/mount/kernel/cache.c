@@ -1,7 +1,6 @@
 /* Terms, and the invalidations that follow changes. A mount runs one invalidation at a time; changes that come meanwhile
  * share the next one. */
 #include "fs/mount/kernel/cache.h"
-#include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/shared/shared_dentries.h"
 
 #include "replica/array.h"
@@ -34,8 +33,7 @@ double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct 
     bool is_cached;
     pthread_mutex_lock(&mount->inodes.lock);
     is_cached = is_current(mount, term) && (is_timed || inode->uncached_replies == 0) &&
-                !mount_found_is_twin(&inode->found) &&
-                !(atomic_load(&mount->passes) && passthrough_has_alias(mount, inode));
+                !mount_found_is_twin(&inode->found);
     pthread_mutex_unlock(&mount->inodes.lock);
     return is_cached && strstr(name, ".remora-") == NULL ? valid_s : 0;
 }

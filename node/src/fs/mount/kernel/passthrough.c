@@ -83,31 +83,6 @@ static uint8_t passing_id(const struct mount_inode *inode)
     return inode->cached_ids & MOUNT_ID_FIRST ? MOUNT_ID_ALIAS : MOUNT_ID_FIRST;
 }
 
-uint64_t passthrough_choose_id(struct node_mount *mount, struct mount_inode *inode)
-{
-    struct node_file *file = NULL;
-
-    if (!atomic_load(&mount->passes))
-        return inode->number;
-
-    pthread_mutex_lock(&mount->inodes.lock);
-    const bool first_passes = passing_id(inode) == MOUNT_ID_FIRST;
-    if (passthrough_has_alias(mount, inode) && (first_passes || inode->cached_ids == MOUNT_ID_FIRST) &&
-        inode->file != NULL) {
-        file = inode->file;
-        node_files_keep(file);
-    }
-    pthread_mutex_unlock(&mount->inodes.lock);
-    if (file == NULL)
-        return inode->number;
-
-    /* A long check must not delay the open, so such a file is read through the node, by the id that allows that. */
-    const bool is_checked = node_file_source_unchecked(file) <= NODE_FILE_BRIEF_CHECK_MAX;
-    const bool wants_alias = first_passes ? !is_checked : is_checked && node_file_source_is_whole(file);
-    node_files_release(&file);
-    return wants_alias ? mount_inodes_alias(inode->number) : inode->number;
-}
-
 static bool must_pass(struct node_mount *mount, const struct mount_inode *inode, uint64_t id)
 {
     if (!mount->options.read_only)
@@ -164,7 +139,7 @@ int32_t passthrough_open(struct node_mount *mount, struct mount_inode *inode, ui
         inode->copy = unused;
         unused = 0;
 
-        /* The first id stays free for opens that come after the check has expired. */
+        /* passing_id tells by this bit that the copy belongs to the alias. */
         if (id_bit == MOUNT_ID_ALIAS)
             inode->cached_ids |= MOUNT_ID_FIRST;
     }

@@ -5,10 +5,12 @@
  * share its data file with others. The node does not see the reads, so all chunks must have been checked recently
  * (replica/contents_reader.h). Until then, opens read through the node, which checks each chunk at its first read.
  *
- * The kernel refuses passthrough for one of its inodes while a descriptor uses that inode's page cache, and the reverse
- * (fs/fuse/iomode.c). A large file therefore has a second node id, its *alias*, for which the kernel makes a second inode with
- * the same st_ino. Lookups return the alias while the first id is open in the other mode than a new open should get, so the
- * kernel may not cache the names of large files. In the node both ids are one inode, with the same names, locks and lease.
+ * The kernel refuses passthrough for an inode while a descriptor uses the inode's page cache, and the reverse (fs/fuse/iomode.c).
+ * A second node id for the same file would avoid that, but the kernel takes a new id for a new file: an overlay above the mount
+ * then fails with ESTALE (ovl_revalidate_real), and a bind mount of the file is detached. So a file's first open chooses the mode.
+ *
+ * Release 0.7 did give large files such an id, their *alias*. No lookup returns one any more, but the kernel may still know it in a
+ * mount that has outlived the upgrade. In the node both ids are one inode, with the same names, locks and lease.
  *
  * Invariant: until the inode's last descriptor is closed, all opens of one id get the same mode, and only one id has passthrough. Any thread. */
 #ifndef NODE_MOUNT_PASSTHROUGH_H
@@ -22,8 +24,6 @@ void passthrough_accept(struct node_mount *mount, struct wire_init_reply *answer
 
 /* The lock of inodes is held. Whether the kernel may know the inode by its alias. */
 bool passthrough_has_alias(const struct node_mount *mount, const struct mount_inode *inode);
-/* The node id that a lookup of the inode returns. */
-uint64_t passthrough_choose_id(struct node_mount *mount, struct mount_inode *inode);
 
 /* Whether an open of that id cannot avoid passthrough, although the file's check has expired. It has to wait for a new check. */
 bool passthrough_awaits_check(struct node_mount *mount, struct mount_inode *inode, uint64_t id);

@@ -67,7 +67,7 @@ add_executable(remora-node src/main_node.c)
 target_link_libraries(remora-node PRIVATE remora_node remora_client)
 
 # The privileged helper consists of exactly these files and libc.
-set(MOUNTD_SOURCES backing.c closer.c kernel.c lookup.c message.c pods.c server.c spawn.c stuck.c target.c tenant.c)
+set(MOUNTD_SOURCES backing.c closer.c kernel.c lookup.c message.c pods.c server.c signals.c spawn.c stuck.c target.c tenant.c)
 list(TRANSFORM MOUNTD_SOURCES PREPEND src/fs/mountd/)
 add_executable(remora-mountd src/main_mountd.c src/platform/process/mount_table.c ${MOUNTD_SOURCES})
 target_include_directories(remora-mountd PRIVATE src)

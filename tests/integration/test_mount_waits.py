@@ -1,6 +1,5 @@
-"""What a program on a mount waits for: other readers, open writers, other nodes. Signals end such a wait."""
+"""What a program on a mount waits for: other readers, open writers, other nodes. Fatal signals end such a wait."""
 import contextlib
-import errno
 import os
 import shutil
 import signal
@@ -11,6 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from file_calls import read
+from mountd import USER, Helper, as_user, install_programs, owned_directory
 from mounting import DEVICES, FUSE, mounted
 from processes import paused, status
 from remora import Cluster, Node, Threads, free_ports, scratch, wait_for
@@ -135,47 +135,69 @@ sys.stdin.read()
         with self.cache.api() as api:
             self.assertEqual({view["dirty"] for view in api.call("view.list")["views"]}, {0})
 
-    def test_a_handled_signal_fails_nothing_but_sigint_interrupts_a_write(self):
-        reads = {f"{name}-{number}": (f"os.write(1, {call})", number) for number in (signal.SIGALRM, signal.SIGINT)
-                 for name, call in (("direct", "direct()"), ("fault", "fault()"), ("read", "os.read(fd, 4096)"))}
-        files = {name: os.urandom(100000) for name in (*reads, "written", "killed", "interrupted")}
+    def check_handled_signals(self, kills_end_waits=True):
+        """Programs handle a signal while their calls wait, and one of them is killed afterwards."""
+        calls = {"direct": "os.write(1, direct())", "fault": "os.write(1, fault())", "read": "os.write(1, os.read(fd, 4096))",
+                 "write": "check(libc.write(fd, b'x', 1))"}
+        cases = {f"{name}-{number}": (call, number) for name, call in calls.items() for number in (signal.SIGUSR1, signal.SIGINT)}
+        files = {name: os.urandom(100000) for name in (*cases, "killed")}
         self.mount(files)
-        write = "check(libc.write(fd, b'x', 1))"
-        programs = {name: (self.start(name, statement, number, is_held=True), number) for name, (statement, number) in reads.items()}
-        for name, number in (("written", signal.SIGALRM), ("killed", signal.SIGALRM), ("interrupted", signal.SIGINT)):
-            programs[name] = (self.start(name, write, number, is_held=True), number)
-        with paused(self.voter):
-            for process, _ in programs.values():
-                process.stdin.close()
-            self.signal_when_blocked(programs.values())
-            # The node polls all requests together, so it has now seen the earlier signals too.
-            self.assertEqual(programs["interrupted"][0].wait(), errno.EINTR)
-            programs["killed"][0].kill()  # The kernel sends no second interrupt for this signal.
-            self.assertEqual(programs["killed"][0].wait(), -signal.SIGKILL)
-        for name in reads:
-            self.assertEqual((programs[name][0].stdout.readall(), programs[name][0].wait()), (files[name][:4096], 0), name)
-        self.assertEqual(programs["written"][0].wait(), 0)
-        self.assertEqual(read(os.path.join(self.path, "written")), b"x" + files["written"][1:])
-        for name in ("killed", "interrupted"):
-            self.assertEqual(read(os.path.join(self.path, name)), files[name])
+        programs = {name: (self.start(name, call, number, is_held=True), number) for name, (call, number) in cases.items()}
+        killed = self.start("killed", calls["write"], signal.SIGUSR1, is_held=True)
 
-    def test_a_program_that_the_node_cannot_see_is_interrupted_too(self):
-        """The node runs in a PID namespace of its own, as in a sidecar container."""
+        with paused(self.voter):
+            waiting = [*programs.values(), (killed, signal.SIGUSR1)]
+            for process, _ in waiting:
+                process.stdin.close()
+            self.signal_when_blocked(waiting)
+            killed.kill()  # The kernel sends no second interrupt for this signal.
+            if kills_end_waits:
+                killed.wait()  # The node polls all requests together, so it has now seen the earlier signals too.
+            else:
+                self.assertRaises(subprocess.TimeoutExpired, killed.wait, 2)
+
+        self.assertEqual(killed.wait(), -signal.SIGKILL)
+        if kills_end_waits:
+            self.assertEqual(read(os.path.join(self.path, "killed")), files["killed"])
+        for name, (process, _) in programs.items():
+            output = process.stdout.readall()
+            self.assertEqual(process.wait(), 0, name)
+            if name.startswith("write"):
+                self.assertEqual(read(os.path.join(self.path, name)), b"x" + files[name][1:])
+            else:
+                self.assertEqual(output, files[name][:4096], name)
+
+    def restart_with_helper(self, *sandbox):
+        """The cache becomes an unprivileged node in that sandbox."""
+        outer = self.stack.enter_context(scratch())
+        os.chmod(outer, 0o755)
+        helper = self.stack.enter_context(Helper(outer))
+        self.stack.callback(self.cache.kill)
+        self.cache.stop()
+        owned_directory(os.path.join(self.cache.directory, "mnt"))
+        subprocess.run(["chown", "-R", f"{USER}:{USER}", self.cache.directory], check=True)
+        self.cache.program = install_programs(outer)
+        self.cache.arguments += ["--mountd", helper.socket]
+        self.cache.start(prefix=[*sandbox, *as_user()]).wait_cluster()
+
+    def test_a_handled_signal_fails_no_call(self):
+        self.check_handled_signals()
+
+    def test_the_helper_tells_signals_apart_for_the_service(self):
+        """ProtectProc=invisible gives the node such a /proc."""
+        self.restart_with_helper("unshare", "--mount", "--propagation", "unchanged", "sh", "-ec",
+                                 'mount --make-private /proc; mount -t proc -o hidepid=invisible none /proc; exec "$@"', "sh")
+        self.check_handled_signals()
+
+    def test_the_helper_tells_signals_apart_for_a_pod(self):
+        self.restart_with_helper("unshare", "--pid", "--fork", "--kill-child")
+        self.check_handled_signals()
+
+    def test_a_handled_signal_fails_no_call_of_a_program_that_nobody_sees(self):
+        """The node mounts in a PID namespace of its own, as in a privileged sidecar."""
         self.cache.stop()
         self.cache.start(prefix=["unshare", "--pid", "--fork"]).wait_cluster()
-        files = {name: os.urandom(100000) for name in ("written", "mapped", "clock")}
-        self.mount(files)
-        clock = self.start("clock", "direct()", is_held=True)
-        reader = self.start("mapped", "os.write(1, fault())", signal.SIGALRM, is_held=True)
-        writer = self.start("written", "os.write(fd, b'x')", is_held=True)
-        with paused(self.voter):
-            for process in (clock, reader, writer):
-                process.stdin.close()
-            self.signal_when_blocked(((reader, signal.SIGALRM), (writer, signal.SIGKILL)))
-            self.assertEqual(writer.wait(), -signal.SIGKILL)
-        self.assert_did_not_time_out(clock)
-        self.assertEqual((reader.stdout.readall(), reader.wait()), (files["mapped"][:4096], 0))
-        self.assertEqual(read(os.path.join(self.path, "written")), files["written"])
+        self.check_handled_signals(kills_end_waits=False)
 
 
 class Unprivileged(unittest.TestCase):

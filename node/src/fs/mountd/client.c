@@ -4,6 +4,7 @@
 
 #include "platform/process/descriptors.h"
 #include "platform/process/log.h"
+#include "platform/process/loop.h"
 #include "platform/process/thread.h"
 #include "replica/error.h"
 #include "replica/list.h"
@@ -26,6 +27,11 @@
 #define CHECK_MS      200 /* between checks whether the holder is still there */
 #define INHERIT_TRIES 6   /* for a helper that listens and does not answer; each can take ten seconds */
 #define RESTART_S     3   /* how long a node that starts or exits waits for a helper that is restarting too */
+
+/* The loop asks about signals, again and again for each interrupted request. A helper that is stalled, or too old for the
+ * question, may thus take only a twentieth of its time. */
+#define SIGNALS_WAIT_MS  50
+#define SIGNALS_PAUSE_MS 1000
 
 /* Covered directories get the places that the holder has beyond NODE_MOUNTS_MAX. */
 #define COVERED_MAX ((size_t)MOUNTD_HELD_MAX - NODE_MOUNTS_MAX)
@@ -600,6 +606,35 @@ int32_t mountd_client_ask(struct mountd_message *request)
         close(socket);
     mountd_message_close(&reply);
     return rv;
+}
+
+enum mountd_signals mountd_client_find_signals(pid_t thread)
+{
+    static _Atomic uint64_t paused_until_ms;
+    struct mountd_message request = {.packet = {.kind = MOUNTD_SIGNALS, .value = thread}}, reply;
+    int rv = REPLICA_E_UNAVAILABLE;
+
+    if (node_now_ms() < paused_until_ms)
+        return MOUNTD_SIGNALS_HIDDEN;
+
+    struct pollfd helper = {.fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0),
+                            .events = POLLIN};
+    if (helper.fd < 0)
+        return MOUNTD_SIGNALS_HIDDEN;
+
+    if (connect(helper.fd, (struct sockaddr *)&client.helper, sizeof client.helper) == 0 &&
+        mountd_message_send(helper.fd, &request) && poll(&helper, 1, SIGNALS_WAIT_MS) == 1 &&
+        mountd_message_receive(helper.fd, &reply)) {
+        rv = reply.packet.value;
+        mountd_message_close(&reply);
+    }
+    close(helper.fd);
+
+    if (rv < 0 || rv > MOUNTD_SIGNALS_FATAL) {
+        paused_until_ms = node_now_ms() + SIGNALS_PAUSE_MS;
+        return MOUNTD_SIGNALS_HIDDEN;
+    }
+    return (enum mountd_signals)rv;
 }
 
 int mountd_client_tune(const char *path)

@@ -8,6 +8,7 @@
 #define NODE_MOUNTD_CLIENT_H
 
 #include "fs/mountd/message.h"
+#include "fs/mountd/signals.h"
 #include "replica/ids.h"
 
 #define MOUNTD_REASON_MAX 256
@@ -60,6 +61,8 @@ bool mountd_client_has_helper(void);
 bool mountd_client_has_other_pids(void);
 /* Makes a request that has no descriptors on a connection of its own, and returns its result. */
 int32_t mountd_client_ask(struct mountd_message *request);
+/* Waits only briefly, so the loop may call it. The result is HIDDEN if the helper has not answered. */
+enum mountd_signals mountd_client_find_signals(pid_t thread);
 /* *ret_fuse is returned to the caller. ret_reason is set on failure. */
 int mountd_client_mount(const char *path, const char *volume, bool read_only, int *ret_fuse,
                         char ret_reason[MOUNTD_REASON_MAX]);

@@ -47,6 +47,9 @@ enum mountd_kind {
 
     /* Another first request */
     MOUNTD_CLOSER, /* value: a thread that is closing a file; id: the one that has opened it (closer.h) */
+
+    /* Another first request */
+    MOUNTD_SIGNALS, /* value: a thread whose request was interrupted. Returns an enum mountd_signals. */
     MOUNTD_KINDS,
 };
 

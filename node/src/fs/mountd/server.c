@@ -1,6 +1,7 @@
 #include "fs/mountd/server.h"
 
 #include "fs/mountd/closer.h"
+#include "fs/mountd/signals.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -39,6 +40,8 @@ void mountd_server_serve(const struct mountd_options *options, int socket)
         mountd_lookup_serve(socket, &request);
     else if (!options->is_keeper && kind == MOUNTD_CLOSER)
         mountd_closer_serve(socket, &request);
+    else if (!options->is_keeper && kind == MOUNTD_SIGNALS)
+        mountd_message_reply(socket, (int32_t)mountd_signals_examine(request.packet.value));
     else
         mountd_message_refuse(socket, EPROTO, "the request is malformed or unknown");
     mountd_message_close(&request);

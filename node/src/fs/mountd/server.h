@@ -9,6 +9,7 @@
  *   backing   decides which files a user may register for passthrough
  *   lookup    has the kernel look up a path in a node's mount
  *   closer    tells a node whether a program that closes a file has been killed
+ *   signals   tells a node whether a signal is ending a program that waits for it
  *   spawn     runs a node's notifier outside the node's container
  *
  * Any call on a client's descriptor or path can block for ever. Each connection therefore has its own thread, and no lock is

@@ -479,7 +479,7 @@ static void read_later(fuse_req_t req, fuse_ino_t number, size_t size, uint64_t 
     }
     reading->req = req;
     reading->number = number;
-    reading->interrupt = (struct mount_interrupt){.is_read = true};
+    reading->interrupt = (struct mount_interrupt){.is_due = false};
     reading->mount = fuse_req_userdata(req);
     mounts_keep(reading->mount);
     reading->later.reading =

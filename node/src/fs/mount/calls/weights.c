@@ -52,6 +52,7 @@ struct waiting_open {
     fuse_req_t req;            /* NULL: it has been answered */
     uint64_t id;
     struct fuse_file_info info;
+    bool is_required; /* The open fails if it does not wait. */
     struct mount_interrupt interrupt;
 };
 
@@ -89,7 +90,12 @@ static void on_preloaded(void *context)
 static bool is_abandoned(void *context)
 {
     struct waiting_open *open = context;
-    return atomic_load(&open->mount->is_closed) || mount_interrupt_poll(&open->interrupt, open->req);
+
+    if (atomic_load(&open->mount->is_closed))
+        return true;
+    if (open->is_required)
+        return mount_interrupt_poll(&open->interrupt, open->req);
+    return mount_interrupt_may_be_stopping(open->req);
 }
 
 static bool wants_preload(struct node_mount *mount, const struct mount_inode *inode)
@@ -125,6 +131,7 @@ bool mount_weights_preload(fuse_req_t req, struct mount_inode *inode, uint64_t i
                               .inode = inode,
                               .req = req,
                               .id = id,
+                              .is_required = is_required,
                               .info = *info};
     if (!is_required)
         open->preloading.shards = mount_shards_find(mount, inode);

@@ -112,6 +112,23 @@ struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer
     return result;
 }
 
+enum mountd_signals mount_closer_find_signals(const struct node_mount *mount, pid_t thread)
+{
+    enum mountd_signals signals = MOUNTD_SIGNALS_HIDDEN;
+
+    thread = find_own_id(mount, thread);
+    if (thread == 0)
+        return signals;
+
+    if (!are_ids_of_helper(mount))
+        signals = mountd_signals_examine(thread);
+
+    /* systemd's ProtectProc hides the programs of other users from the service. */
+    if (signals == MOUNTD_SIGNALS_HIDDEN && mountd_client_has_helper())
+        signals = mountd_client_find_signals(thread);
+    return signals;
+}
+
 bool mount_closer_is_opener(struct node_mount *mount, pid_t caller, pid_t opener)
 {
     if (caller == 0 || opener == 0)

@@ -8,6 +8,7 @@
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/inside.h"
 #include "fs/mountd/closer.h"
+#include "fs/mountd/signals.h"
 
 /* Loop only. `creator` is the process that has made the mount, or 0 if that is the node or unknown. */
 void mount_closer_init(struct node_mount *mount, pid_t creator);
@@ -19,6 +20,8 @@ struct mountd_closer mount_closer_examine(struct node_mount *mount, pid_t closer
 bool mount_closer_is_opener(struct node_mount *mount, pid_t caller, pid_t opener);
 /* Whether its process has opened a file in the mount that is still open. False if that is unknown. */
 bool mount_closer_has_files(struct node_mount *mount, pid_t caller);
+/* The pending signals of a thread whose request was interrupted. The loop may call this too. */
+enum mountd_signals mount_closer_find_signals(const struct node_mount *mount, pid_t thread);
 /* Closes the file in /proc that the mount keeps for its last closer. The loop may call this too. */
 void mount_closer_forget(struct node_mount *mount);
 

@@ -1,109 +1,49 @@
 /* The kernel sends one interrupt per request, for the first signal of any kind, and does not say which signal it was.
  * It does not restart a request that ends with EINTR, whatever SA_RESTART says, and it sends nothing when SIGKILL
- * follows a harmless signal (request_wait_answer in fs/fuse/dev.c). From the interrupt on, the node therefore reads
- * the thread's pending signals in /proc at each poll:
+ * follows a harmless signal (request_wait_answer in fs/fuse/dev.c). From the interrupt on, the node therefore examines
+ * the thread's pending signals at each poll, and ends the request only if one of them ends the process.
  *
- *   pending signal                        read        other requests
- *   one that ends the process             EINTR       EINTR
- *   SIGINT with a handler (Python)        continues   EINTR
- *   any other                             continues   continues
- *   unknown: the thread is not in /proc   EINTR after UNKNOWN_READ_MS and UNKNOWN_SIGNAL_MS, respectively
+ * If nobody can see the thread, the request continues. A kill then waits for the request or its timeout, which costs less
+ * than a save that a timer's signal has failed.
  *
  * Read-ahead, which serves most reads and page faults, is never interrupted: the program waits for the page and not
  * for the request, and a fatal signal ends that wait without the node. */
 #include "fs/mount/kernel/interrupt.h"
 
+#include "fs/mount/edits/closer.h"
+
 #include <assert.h>
 #include <errno.h>
-#include <signal.h>
 #include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
+#include <unistd.h>
 
 #define POLL_MS 100
-/* Long enough for a request that makes progress to finish, so that timers and SIGCHLD rarely cause EINTR. */
-#define UNKNOWN_SIGNAL_MS 1000
-/* Only an outage makes a read last so long. The signal may be SIGKILL, which must not wait for the mount's timeout. After a
- * harmless signal, the kernel repeats a page fault (filemap_fault in mm/filemap.c). */
-#define UNKNOWN_READ_MS 10000
-
-#define SIGNAL_BIT(number) ((uint64_t)1 << ((number)-1))
-/* Signals whose default action does not end the process: signal(7). */
-#define HARMLESS_BY_DEFAULT                                                                                  \
-    (SIGNAL_BIT(SIGCHLD) | SIGNAL_BIT(SIGCONT) | SIGNAL_BIT(SIGSTOP) | SIGNAL_BIT(SIGTSTP) |                 \
-     SIGNAL_BIT(SIGTTIN) | SIGNAL_BIT(SIGTTOU) | SIGNAL_BIT(SIGURG) | SIGNAL_BIT(SIGWINCH))
-
-struct signals {
-    uint64_t pending; /* and neither blocked nor ignored */
-    uint64_t caught;
-};
-
-/* Returns the value of a line of /proc/PID/status, or NULL if the line has another key. */
-static const char *value_of(const char *line, const char *key)
-{
-    const size_t n = strlen(key);
-    return strncmp(line, key, n) == 0 ? line + n + strspn(line + n, " \t") : NULL;
-}
-
-static FILE *open_status(pid_t thread)
-{
-    char path[32];
-    snprintf(path, sizeof path, "/proc/%d/status", (int)thread);
-    return fopen(path, "re");
-}
 
 bool mount_interrupt_sees_signals(fuse_req_t req)
 {
-    FILE *status = open_status(fuse_req_ctx(req)->pid);
-    if (status == NULL)
-        return false;
-    fclose(status);
-    return true;
+    char path[32];
+
+    snprintf(path, sizeof path, "/proc/%d/status", (int)fuse_req_ctx(req)->pid);
+    return access(path, R_OK) == 0;
 }
 
-/* The id is that of the PID namespace in which the mount was made, and 0 for a thread outside it. If the node runs in
- * another namespace, the id may name an unrelated thread; the thread of an interrupted request is in state D, or
- * briefly in state R. */
-static bool read_signals(pid_t thread, struct signals *ret_signals)
+static enum mountd_signals find_signals(fuse_req_t req)
 {
-    uint64_t pending = 0, masked = 0, caught = 0;
-    bool waits = false;
-    char line[256];
-    FILE *status = open_status(thread);
-    if (status == NULL)
-        return false;
-    while (fgets(line, sizeof line, status) != NULL) {
-        const char *value;
-        if ((value = value_of(line, "State:")) != NULL)
-            waits = *value == 'D' || *value == 'R';
-        else if ((value = value_of(line, "SigPnd:")) != NULL || (value = value_of(line, "ShdPnd:")) != NULL)
-            pending |= strtoull(value, NULL, 16);
-        else if ((value = value_of(line, "SigBlk:")) != NULL || (value = value_of(line, "SigIgn:")) != NULL)
-            masked |= strtoull(value, NULL, 16);
-        else if ((value = value_of(line, "SigCgt:")) != NULL)
-            caught = strtoull(value, NULL, 16);
-    }
-    fclose(status);
-    if (waits)
-        *ret_signals = (struct signals){.pending = pending & ~masked, .caught = caught};
-    return waits;
+    if (!fuse_req_interrupted(req))
+        return MOUNTD_SIGNALS_HARMLESS;
+    return mount_closer_find_signals(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
 }
 
 bool mount_interrupt_poll(struct mount_interrupt *interrupt, fuse_req_t req)
 {
-    struct signals signals;
-    if (interrupt->is_due || !fuse_req_interrupted(req))
-        return interrupt->is_due;
-    if (interrupt->since_ms == 0)
-        interrupt->since_ms = node_now_ms();
-    if (!read_signals(fuse_req_ctx(req)->pid, &signals))
-        interrupt->is_due =
-            node_now_ms() >= interrupt->since_ms + (interrupt->is_read ? UNKNOWN_READ_MS : UNKNOWN_SIGNAL_MS);
-    else if (signals.pending & ~signals.caught & ~HARMLESS_BY_DEFAULT)
-        interrupt->is_due = true;
-    else
-        interrupt->is_due = !interrupt->is_read && (signals.pending & SIGNAL_BIT(SIGINT)) != 0;
+    if (!interrupt->is_due)
+        interrupt->is_due = find_signals(req) == MOUNTD_SIGNALS_FATAL;
     return interrupt->is_due;
+}
+
+bool mount_interrupt_may_be_stopping(fuse_req_t req)
+{
+    return find_signals(req) != MOUNTD_SIGNALS_HARMLESS;
 }
 
 static void poll_wait(void *context)

@@ -1,4 +1,4 @@
-/* interrupt: ends a waiting request early when a signal asks its program to stop (FUSE_INTERRUPT).
+/* interrupt: ends a waiting request early when a signal ends its program (FUSE_INTERRUPT). A handled signal never fails a call.
  *
  * Once the node has read a request, the kernel waits for the reply even after SIGKILL. Whatever may wait for another
  * node or for a sync therefore polls for an interrupt and replies EINTR. Polling happens on the loop. */
@@ -7,17 +7,17 @@
 
 #include "fs/mount/inside.h"
 
-/* Starts zeroed, except for is_read. */
+/* Starts zeroed. */
 struct mount_interrupt {
-    bool is_read;      /* The request may serve a page fault, where any error becomes SIGBUS. */
-    bool is_due;       /* mount_interrupt_poll has returned true. */
-    uint64_t since_ms; /* When the kernel's interrupt was first seen; 0: not yet. */
+    bool is_due; /* mount_interrupt_poll has returned true. */
 };
 
 /* Any thread. Whether the request's thread is in the node's /proc. */
 bool mount_interrupt_sees_signals(fuse_req_t req);
 /* Returns true if the request, which has no reply yet, must end with EINTR. */
 bool mount_interrupt_poll(struct mount_interrupt *interrupt, fuse_req_t req);
+/* For a request that can succeed without waiting any longer. Whether its program may have got SIGINT or a fatal signal. */
+bool mount_interrupt_may_be_stopping(fuse_req_t req);
 
 /* A request whose work may finish after the program has stopped waiting for it, such as fsync. */
 struct mount_wait {

@@ -230,7 +230,6 @@ static void start_read(struct mount_wait *wait)
 {
     struct waiting_read *read = (struct waiting_read *)wait;
 
-    wait->interrupt.is_read = true;
     continue_read(&read->waiter, 0);
 }
 
@@ -247,7 +246,6 @@ static void delay_read(fuse_req_t req, const struct mount_inode *inode, size_t n
     *read = (struct waiting_read){.waiter = {.done = continue_read, .context = read},
                                   .inode = mount_inodes_use(&mount->inodes, inode->number),
                                   .is_direct = is_direct,
-                                  .interrupt = {.is_read = true},
                                   .reading = {.data = read->data,
                                               .n = n,
                                               .offset = offset,

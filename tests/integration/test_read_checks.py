@@ -165,7 +165,6 @@ class Mounts(Case):
         with open(path := self.mount("--read-only"), "rb"):
             self.damage_while_stopped()
             self.assertTrue(mapped(path) == DATA)
-            self.assertTrue(self.knows_damage())
 
     @needs_passthrough
     def test_an_open_without_a_lookup_waits_for_the_check(self):

@@ -2,7 +2,6 @@
 import concurrent.futures
 import contextlib
 import ctypes
-import fcntl
 import json
 import mmap
 import os

@@ -75,8 +75,9 @@ class Streams(unittest.TestCase):
     def test_a_file_that_changes_as_standard_input(self):
         with open(os.path.join(self.node.directory, "changing"), "w+b", buffering=0) as file:
             file.truncate(1 << 36)  # The put cannot reach this end before the file shrinks.
+            file.seek(1)  # The command streams the rest of a file. A whole one goes to the node, which skips holes.
             process = self.start("put", "v", "-", "/f", stdin=file)
-            remora.wait_for("the put has begun to read", file.tell)
+            remora.wait_for("the put has begun to read", lambda: file.tell() > 1)
             file.truncate(1)
             self.assertIn(b"changed while it was being read", process.communicate(timeout=60 * remora.SLOW)[1])
             self.assertEqual(process.returncode, 6)

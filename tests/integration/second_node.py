@@ -242,7 +242,7 @@ class SecondNode:
             _, commit, _, _, _, _, _, changes, _, hlc, *_ = unpack(record)
             unpacker = msgpack.Unpacker(unicode_errors="surrogateescape")
             unpacker.feed(changes)
-            for _, path, _, entry, _ in unpacker:
+            for _, path, _, entry, *_ in unpacker:
                 if path not in winners or (hlc, commit) > winners[path][0]:
                     winners[path] = (hlc, commit), entry
         return held, {path: entry for path, (_, entry) in winners.items() if entry is not None}

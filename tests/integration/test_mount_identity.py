@@ -171,17 +171,17 @@ class OpenFiles(TwoNodes):
         self.commit()
         os.write(fd, b"three\n")
         self.commit()
-        self.assertEqual(self.published("run/deep/log"), b"one\ntwo\nthree\n")
+        self.assertEqual((self.published("renamed/deep/log"), self.published("run/deep/log")), (b"one\n", b"two\nthree\n"))
 
-    def test_stores_into_a_mapping_before_a_reload_are_published(self):
+    def test_stores_into_a_mapping_before_a_reload_are_kept_beside_the_newer_version(self):
         self.put("f", b"a" * 4096)
         self.reload()
         with mmap.mmap(self.open("f", os.O_RDWR), 4096) as memory:
             self.put("f", b"b" * 4096)
             memory[:4] = b"mine"
             self.reload()
-        self.commit()
-        self.assertEqual(self.published("f")[:5], b"minea")
+        copy = re.search(r"lost\+found-\S+/f", self.node.cli("commit", self.top, check=6).stderr.decode())[0]
+        self.assertEqual((self.published("f")[:5], self.published(copy)[:5]), (b"bbbbb", b"minea"))
 
     def test_stores_into_a_mapping_after_a_reload_fail_the_next_commit(self):
         self.put("f", b"a" * 4096)

@@ -20,6 +20,8 @@ LIMITS = {
     "files and directories per volume (version 1), including the entries of tags": "GOSSIP_VERSION1_INODES_MAX",
     "change list of one commit": "REPLICA_OPS_SIZE_MAX; ?",
     "conditions of one commit": "REPLICA_CONDITIONS_SIZE_MAX",
+    "a file whose appended lines are merged": "REPLICA_LINES_JOIN_SIZE_MAX",
+    "conditions on single files in a reconciled commit": "view_sides.REQUIRED_SIZE_MAX; ?",
     "commit message": "REPLICA_MESSAGE_MAX",
     "volumes": "GOSSIP_VOLUMES_MAX",
     "volume name": "GOSSIP_VOLUME_NAME_MAX",

@@ -697,13 +697,10 @@ struct search {
     struct mount_writable files;
 };
 
-static void run_search(struct node_job *job)
+static void search_copies(struct node_mount *mount, const struct mount_writable *files)
 {
-    const struct search *search = (struct search *)job;
-    struct node_mount *mount = search->mount;
-
-    for (size_t i = 0; i < search->files.n; i++) {
-        struct mount_inode *inode = search->files.inodes[i];
+    for (size_t i = 0; i < files->n; i++) {
+        struct mount_inode *inode = files->inodes[i];
         const struct mount_inode_save before = read_save(mount, inode);
         if (before.rules.state != REPLICA_SAVE_HELD || !before.rules.may_be_closed)
             continue;
@@ -718,6 +715,12 @@ static void run_search(struct node_job *job)
             replica_save_keep_open(&inode->save.rules);
         pthread_mutex_unlock(&mount->inodes.lock);
     }
+}
+
+static void run_search(struct node_job *job)
+{
+    const struct search *search = (struct search *)job;
+    search_copies(search->mount, &search->files);
 }
 
 static void end_search(struct node_job *job)
@@ -756,6 +759,17 @@ static void begin_search(struct node_mount *mount)
     mounts_keep(mount);
     mount->is_searching_copies = true;
     node_workers_submit(node_get_app_workers(mount->node), &search->job);
+}
+
+void mount_saves_settle_closes(struct node_mount *mount)
+{
+    struct mount_writable files;
+    assert(mounts_is_on_loop(mount));
+
+    if (mount_inodes_hold_writable(&mount->inodes, &files) != 0)
+        return;
+    search_copies(mount, &files);
+    mount_inodes_leave_writable(&mount->inodes, &files);
 }
 
 void mount_saves_tick(struct node_mount *mount, uint64_t now_ms)

@@ -66,6 +66,9 @@ void mount_saves_note_unlock(struct node_mount *mount, pid_t thread);
 bool mount_saves_note_shared_flush(fuse_req_t req, const struct mount_handle *handle);
 /* Closes the handle, for a RELEASE. */
 void mount_saves_release(struct node_mount *mount, fuse_ino_t number, const struct fuse_file_info *info);
+/* Loop only, before the session ends. A writer that has closed only a duplicate must not count as finished, and no tick
+ * will find that out any more. */
+void mount_saves_settle_closes(struct node_mount *mount);
 /* Loop only, every second. Ends the holds that no call ends. */
 void mount_saves_tick(struct node_mount *mount, uint64_t now_ms);
 

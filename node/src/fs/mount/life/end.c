@@ -11,6 +11,7 @@
  * A view that no mount shows and that holds nothing is closed (mounts.c). */
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/edits/marks.h"
+#include "fs/mount/edits/saves.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/life/leftover.h"
 #include "fs/mount/life/life.h"
@@ -116,6 +117,7 @@ static void cut_off(struct node_mount *mount)
     /* The kernel reports a close after that call has returned, and such a file is complete. */
     if (!atomic_load(&mount->is_closed))
         (void)mount_barrier_drain(mount);
+    mount_saves_settle_closes(mount);
     mount_session_end(mount);
     if (mount_marks_review(mount, node_now_ms()))
         mount_marks_request(mount);

@@ -67,6 +67,7 @@ class Top(unittest.TestCase):
         terminal.wait("weights", "8.0 MiB")
         terminal.wait("unreachable")
         terminal.wait("2 nodes, 2 volumes, 1 transfer")
+        terminal.wait("q quit")  # The end of a page may arrive later than its tables.
         lines, cells = terminal.lines(), terminal.rows()
         self.assertTrue(lines[rows - 1].startswith("q quit"), lines[rows - 1])
         titles = {line.split()[0]: i for i, line in enumerate(lines) if line.split() and line.split()[0] in ("VOLUME", "NODE", "TRANSFER")}

@@ -4,6 +4,7 @@
 #include "services/api/fs.h"
 
 #include "replica/history.h"
+#include "replica/map_time.h"
 
 #include <stdlib.h>
 
@@ -13,6 +14,8 @@ struct restoring {
     struct api_at at; /* the commit that removed it */
     struct api_walk walk;
     uint64_t count, kept;
+    size_t
+        made_size; /* of the path of the topmost directory in the walk that was put back; 0: there is none */
     /* of a step */
     struct replica_view *in;
     struct replica_kv_batch *log;
@@ -54,8 +57,39 @@ static int put_back(void *context, struct replica_path path, const struct replic
     if (rv != 0)
         return rv;
     restoring->count++;
+    if (version->entry.kind == REPLICA_KIND_DIRECTORY && restoring->made_size == 0)
+        restoring->made_size = path.size;
     return !replica_id_is_zero(&version->object) || restoring->log->bytes.size > EDIT_BYTES_MAX ? WALK_STOP
                                                                                                 : 0;
+}
+
+/* A directory that was put back gets its old mtime after its last name, which would change it. */
+static int put_time_back(void *context, struct replica_path path)
+{
+    struct restoring *restoring = context;
+    const struct replica_view_options *options = &replica_view_info(restoring->in)->options;
+    const struct replica_volume *volume = gossip_peer_volume(api_peer(restoring->call), &options->volume);
+    struct replica_version version = {0};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path full;
+
+    if (restoring->made_size == 0 || volume == NULL)
+        return 0;
+    if (path.size == restoring->made_size)
+        restoring->made_size = 0;
+
+    int rv = replica_path_join(options->sub, path, text, &full);
+    if (rv == 0)
+        rv = replica_view_lookup(restoring->in, path, &version);
+    if (rv == 0)
+        rv = replica_map_time_get(replica_volume_map(volume), full, restoring->walk.apply_seq, &version.time);
+    if (rv == 0 && version.entry.kind == REPLICA_KIND_DIRECTORY) {
+        version.entry.mtime_ns = replica_version_mtime_ns(&version);
+        rv = replica_view_put(restoring->in, path, &version.entry, restoring->log);
+    }
+
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* Another caller has removed it again. */
 }
 
 /* Removals between which the path showed nothing else were made at the same time, by writers that did not see
@@ -114,6 +148,7 @@ static int begin_restoring(struct restoring *restoring)
         restoring->walk.apply_seq = removal.apply_seq - 1;
         restoring->walk.context = restoring;
         restoring->walk.enter = put_back;
+        restoring->walk.leave = put_time_back;
         rv = restoring->kept > 0 ? REPLICA_E_EXISTS : REPLICA_E_AGAIN;
     }
     replica_version_close(&removal);

@@ -9,8 +9,8 @@ static bool is_valid(const struct gossip_origin_petition *petition)
 {
     struct gossip_origin origin = {.kind = gossip_origin_kind_of(petition->url)};
 
-    strcpy(origin.url, petition->url);
-    strcpy(origin.endpoint, petition->endpoint);
+    memcpy(origin.url, petition->url, sizeof origin.url);
+    memcpy(origin.endpoint, petition->endpoint, sizeof origin.endpoint);
     return gossip_origin_is_valid(&origin);
 }
 

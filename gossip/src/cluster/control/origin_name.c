@@ -121,5 +121,5 @@ void gossip_origin_name_subject(const struct gossip_volume *volume,
                                 char ret_url[GOSSIP_ORIGIN_SUBJECT_MAX + 1])
 {
     if (!write_object(volume, ret_url))
-        strcpy(ret_url, volume->origin.url);
+        memcpy(ret_url, volume->origin.url, sizeof volume->origin.url);
 }

@@ -16,9 +16,9 @@ import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import FIRST_COMPLETED, Future, wait
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from .view import call, list_views
+from .view import list_views
 
 PROBE_S = 5.0  # How long a mount that may be unrelated has to answer.
 _TYPE = "fuse.remora"

@@ -35,33 +35,47 @@ static int fail(const struct shadow *shadow, const char *name)
                     strerror(error));
 }
 
-static int copy_link(const struct shadow *shadow, const char *name, const char *copy)
+/* Unlike stat(2), this asks no file system, whose server may be gone. */
+static bool is_directory(const char *link)
 {
-    char target[PATH_MAX];
-    ssize_t n = readlinkat(shadow->from, name, target, sizeof target - 1);
-    if (n < 0)
+    const int directory = open(link, O_PATH | O_DIRECTORY | O_CLOEXEC);
+
+    close(directory);
+    return directory >= 0;
+}
+
+/* A mount's path would trigger an automount there, whereas the link of an open descriptor does not. */
+static int bind_entry(const struct shadow *shadow, const char *name, int entry, const char *copy)
+{
+    char link[32];
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", entry);
+    if (is_directory(link) ? mkdir(copy, 0755) != 0 : mknod(copy, S_IFREG | 0644, 0) != 0)
         return -1;
-    target[n] = '\0';
-    return symlink(target, copy);
+
+    /* Binding STAGE would bind what covers it by now as well. */
+    if (shadow->stage >= 0 && strcmp(name, &STAGE[1]) == 0)
+        return syscalls_attach_tree(shadow->stage, copy);
+    return mount(link, copy, NULL, MS_BIND | MS_REC, NULL);
 }
 
 /* 0, or -1 with errno. */
 static int show_entry(const struct shadow *shadow, const char *name)
 {
-    char copy[PATH_MAX], source[PATH_MAX];
-    struct stat status;
-    if (fstatat(shadow->from, name, &status, AT_SYMLINK_NOFOLLOW) != 0)
+    char copy[PATH_MAX], target[PATH_MAX] = "";
+
+    const int entry = openat(shadow->from, name, O_PATH | O_NOFOLLOW | O_CLOEXEC);
+    if (entry < 0)
         return errno == ENOENT ? 0 : -1; /* it went meanwhile */
+
     snprintf(copy, sizeof copy, "%s/%s", shadow->at, name);
-    if (S_ISLNK(status.st_mode))
-        return copy_link(shadow, name, copy);
-    if (S_ISDIR(status.st_mode) ? mkdir(copy, 0755) != 0 : mknod(copy, S_IFREG | 0644, 0) != 0)
-        return -1;
-    /* Binding STAGE would bind what covers it by now as well. */
-    if (shadow->stage >= 0 && strcmp(name, &STAGE[1]) == 0)
-        return syscalls_attach_tree(shadow->stage, copy);
-    snprintf(source, sizeof source, "/proc/self/fd/%d/%s", shadow->from, name);
-    return mount(source, copy, NULL, MS_BIND | MS_REC, NULL);
+    const bool is_link = readlinkat(entry, "", target, sizeof target - 1) > 0;
+    const int rv = is_link ? symlink(target, copy) : bind_entry(shadow, name, entry, copy);
+
+    const int error = errno;
+    close(entry);
+    errno = error;
+    return rv;
 }
 
 static int show_entries(const struct shadow *shadow)

@@ -4,6 +4,7 @@
 #include "tools/cli/cli.h"
 #include "tools/cli/run/enclosure.h"
 #include "tools/cli/run/reaper.h"
+#include "tools/cli/run/user_namespace.h"
 #include "tools/cli/run/witness.h"
 
 #include <errno.h>
@@ -173,7 +174,8 @@ static int become_program(const struct command *command)
 }
 
 /* Does not return. */
-static void be_child(const struct command *command, int channel, const char *directory, const sigset_t *mask)
+static void be_child(const struct command *command, int channel, int users, const char *directory,
+                     const sigset_t *mask)
 {
     bool is_alone = false;
     int code = 0;
@@ -183,7 +185,7 @@ static void be_child(const struct command *command, int channel, const char *dir
     sigprocmask(SIG_SETMASK, mask, NULL);
     /* A program without mounts must also run where namespaces are forbidden. */
     if (command->places_n > 0)
-        code = enclosure_enter(&is_alone);
+        code = enclosure_enter(users, &is_alone);
     if (code == 0)
         code = mount_places(command, channel, is_alone);
     /* The same path may lead elsewhere now: into a volume. */
@@ -325,6 +327,7 @@ int command_run(const struct command *command, bool *ret_has_run)
         return cli_fail(CLI_FAILED, "the working directory: %s", strerror(errno));
     if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, channel) != 0)
         return cli_fail(cli_exit_of_errno(errno), "cannot start %s: %s", command->words[0], strerror(errno));
+    const int users = command->places_n > 0 && user_namespace_is_needed() ? user_namespace_share() : -1;
     sigemptyset(&waited);
     sigaddset(&waited, SIGCHLD);
     for (size_t i = 0; i < FORWARDED_N; i++)
@@ -335,7 +338,7 @@ int command_run(const struct command *command, bool *ret_has_run)
     child = command->kept != 0 ? reaper_fork(command->kept, &report) : fork();
     if (child == 0) {
         close(channel[0]);
-        be_child(command, channel[1], directory, &before);
+        be_child(command, channel[1], users, directory, &before);
     }
     close(channel[1]);
     if (child < 0) {

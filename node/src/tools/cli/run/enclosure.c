@@ -2,7 +2,9 @@
 
 #include "platform/process/syscalls.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/run/amends.h"
 #include "tools/cli/run/shadow.h"
+#include "tools/cli/run/user_namespace.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -164,54 +166,35 @@ void enclosure_place_leave(struct enclosure_place *place)
 
 /* The namespaces */
 
-static int write_text(const char *path, const char *text)
-{
-    int fd = open(path, O_WRONLY | O_CLOEXEC), error = 0;
-    if (fd < 0)
-        return errno;
-    if (write(fd, text, strlen(text)) < 0)
-        error = errno;
-    close(fd);
-    return error;
-}
-
-/* The user is himself inside, and the only one. */
-static int map_user(uid_t uid, gid_t gid)
-{
-    char map[64];
-    int error =
-        write_text("/proc/self/setgroups", "deny"); /* the kernel demands it before a group is mapped */
-    if (error != 0 && error != ENOENT)
-        return error;
-    snprintf(map, sizeof map, "%u %u 1", (unsigned)uid, (unsigned)uid);
-    error = write_text("/proc/self/uid_map", map);
-    if (error != 0)
-        return error;
-    snprintf(map, sizeof map, "%u %u 1", (unsigned)gid, (unsigned)gid);
-    return write_text("/proc/self/gid_map", map);
-}
-
 /* Returns 0 or an errno. */
-static int make_namespaces(bool *ret_is_alone)
+static int make_namespaces(int users, bool *ret_is_alone)
 {
-    uid_t uid = geteuid();
-    gid_t gid = getegid();
-    int error = 0;
-    *ret_is_alone = false;
-    if (unshare(CLONE_NEWNS) != 0) {
-        *ret_is_alone = true;
-        error = unshare(CLONE_NEWUSER | CLONE_NEWNS) == 0 ? map_user(uid, gid) : errno;
+    *ret_is_alone = unshare(CLONE_NEWNS) != 0;
+    if (*ret_is_alone) {
+        const int error = user_namespace_enter(users);
+        if (error != 0)
+            return error;
+        if (unshare(CLONE_NEWNS) != 0)
+            return errno;
     }
+
     /* What is mounted outside later on appears inside, but nothing the other way round. */
-    if (error == 0 && mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) != 0)
-        error = errno;
-    return error;
+    return mount(NULL, "/", NULL, MS_REC | MS_SLAVE, NULL) == 0 ? 0 : errno;
 }
 
-int enclosure_enter(bool *ret_is_alone)
+int enclosure_enter(int users, bool *ret_is_alone)
 {
-    const int error = make_namespaces(ret_is_alone);
-    return error == 0 ? 0 : obstacle_report(NULL, OBSTACLE_NAMESPACE, error);
+    struct amends amends = {.files_n = 0};
+
+    if (user_namespace_is_needed())
+        amends_prepare(&amends);
+
+    const int error = make_namespaces(users, ret_is_alone);
+    if (error != 0)
+        return obstacle_report(NULL, OBSTACLE_NAMESPACE, error);
+
+    amends_apply(&amends);
+    return 0;
 }
 
 static int open_namespace(pid_t process, const char *name)
@@ -330,7 +313,7 @@ static struct trial try_mount(void)
     struct trial trial = {.step = OBSTACLE_NAMESPACE};
     bool is_alone;
     int fd;
-    trial.error = make_namespaces(&is_alone);
+    trial.error = make_namespaces(-1, &is_alone);
     if (trial.error == 0)
         trial.error = mount_fuse("/dev", "remora", true, is_alone, &fd, &trial.step);
     return trial;

@@ -30,8 +30,9 @@ void enclosure_place_make(struct enclosure_place *place);
  * mounted there in other namespaces, too: so one that is another program's place stays, until that one leaves. */
 void enclosure_place_leave(struct enclosure_place *place);
 
-/* Moves the process into its enclosure. *ret_is_alone: into a user namespace, too. Returns 0 or an exit code. */
-int enclosure_enter(bool *ret_is_alone);
+/* Moves the process into its enclosure. *ret_is_alone: into a user namespace, too. users: from user_namespace_share,
+ * or -1. Returns 0 or an exit code. */
+int enclosure_enter(int users, bool *ret_is_alone);
 /* Moves the process into the enclosure of another. *ret_is_alone as above. Returns 0 or an exit code. */
 int enclosure_join(pid_t other, bool *ret_is_alone);
 /* Moves the process on to a copy of the enclosure that nobody else sees, so that mounts can be made ready there.

@@ -340,6 +340,41 @@ static void removals_are_writes_too(void **state)
     }
 }
 
+static int64_t mtime_of(const char *path)
+{
+    struct replica_version version = {0};
+
+    reload(JUDGE);
+    assert_int_equal(replica_view_lookup(view_of(JUDGE), PATH(path), &version), 0);
+    const int64_t mtime_ns = replica_version_mtime_ns(&version);
+    replica_version_close(&version);
+    return mtime_ns;
+}
+
+/* To the stale view, both saves are overwrites. */
+static void a_save_changes_the_directory_only_if_its_name_was_removed(void **state)
+{
+    (void)state;
+    for (int is_explicit = 0; is_explicit < 2; is_explicit++) {
+        const enum replica_commit_cause cause = is_explicit ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER;
+        begin("model", "step 50");
+
+        const int64_t created_ns = mtime_of("");
+        save(STALE, "model", "step 100");
+        commit_with(STALE, cause);
+        assert_int_equal(mtime_of(""), created_ns);
+
+        reload(OTHER);
+        edit(OTHER, remove_path, (struct change){.path = "model"});
+        commit(OTHER);
+        const int64_t removed_ns = mtime_of("");
+        save(STALE, "model", "step 200");
+        commit_with(STALE, cause);
+        assert_true(mtime_of("") > removed_ns);
+        end();
+    }
+}
+
 static void a_write_that_repeats_another_one_outdates_a_save_between_them(void **state)
 {
     (void)state;
@@ -876,6 +911,7 @@ int main(void)
         cmocka_unit_test(only_an_explicit_commit_overrides_a_later_save),
         cmocka_unit_test(a_node_that_returns_does_not_replace_later_work),
         cmocka_unit_test(removals_are_writes_too),
+        cmocka_unit_test(a_save_changes_the_directory_only_if_its_name_was_removed),
         cmocka_unit_test(a_write_that_repeats_another_one_outdates_a_save_between_them),
         cmocka_unit_test(the_order_of_commits_decides_if_a_clock_is_wrong),
         cmocka_unit_test(new_files_and_prompt_saves_need_no_sequencer),

@@ -5,6 +5,7 @@
 #include "replica/array.h"
 #include "replica/condition.h"
 #include "replica/error.h"
+#include "replica/map_time.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "view/view_intent.h"
@@ -102,6 +103,54 @@ static int join_appends(struct replica_reconciliation *reconciliation, const str
 void replica_view_reconcile_give_up(struct replica_reconciliation *reconciliation)
 {
     reconciliation->has_given_up = true;
+}
+
+/* The times of directories */
+
+static int read_parent_time(struct replica_reconciliation *reconciliation, struct replica_path path)
+{
+    struct replica_path parent, name;
+
+    /* The ops of one directory follow each other. */
+    replica_path_split(path, &parent, &name);
+    const struct replica_path last = reconciliation->parent;
+    if (reconciliation->has_parent &&
+        replica_bytes_compare(parent.text, parent.size, last.text, last.size) == 0)
+        return 0;
+
+    const int rv = replica_map_time_get(replica_volume_map(reconciliation->step->volume), parent,
+                                        reconciliation->apply_seq, &reconciliation->parent_time);
+    ++*reconciliation->step->reads;
+    reconciliation->parent = parent;
+    reconciliation->has_parent = rv == 0;
+    return rv;
+}
+
+/* An op that adds a name to the volume may bring a removed directory back. Some replicas have forgotten that directory's time by
+ * then, so the op must not report an earlier one. */
+static int date_parent(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                       struct replica_op *op)
+{
+    const bool is_overwrite = !replica_stamp_is_zero(&sides->op.base);
+
+    if (!op->times.are_given || op->tombstone || op->path.size == 0)
+        return 0;
+
+    if (is_overwrite) {
+        /* A node that is behind its view may lack the name although nobody has removed it. */
+        if (!sides->theirs.tombstone || view_sides_is_behind(reconciliation))
+            return 0;
+
+        /* The view has not noticed that its write creates the name again. */
+        const struct replica_op creation = {.path = op->path};
+        const struct replica_op_times times = replica_map_time_estimate(&creation, sides->intent.written_ms);
+        op->times.parent = replica_op_later_time(op->times.parent, times.parent);
+    }
+
+    const int rv = read_parent_time(reconciliation, op->path);
+    if (rv == 0)
+        op->times.parent = replica_op_later_time(op->times.parent, reconciliation->parent_time);
+    return rv;
 }
 
 /* Verdicts */
@@ -249,13 +298,15 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
     reconciliation->result.has_merged |= ruling.verdict == VIEW_APPLIES || ruling.verdict == VIEW_JOINS;
     rv = set_base(reconciliation, sides, ruling.verdict, &op);
     if (rv == 0)
+        rv = date_parent(reconciliation, sides, &op);
+    if (rv == 0)
         add_op(reconciliation, &op, written_ms);
     return rv;
 }
 
 /* The list */
 
-/* Most commits are explicit, and only save files. They cost no read of the map. */
+/* Most commits are explicit, and only save files. Their ops stand whatever the volume has. */
 static bool needs_comparison(const struct replica_reconciliation *reconciliation,
                              const struct view_sides *sides)
 {
@@ -284,6 +335,22 @@ static int compare_op(struct replica_reconciliation *reconciliation, struct view
     return carry_out(reconciliation, sides, ruling);
 }
 
+static int keep_op(struct replica_reconciliation *reconciliation, struct view_sides *sides)
+{
+    const struct replica_target_name name = view_name_of_op(&sides->op);
+    struct replica_op op = sides->op;
+    int rv = 0;
+
+    /* Only an overwrite has to know whether its name is still there. */
+    if (!op.tombstone && !replica_stamp_is_zero(&op.base))
+        rv = view_sides_read_theirs(reconciliation, &name, &sides->theirs);
+    if (rv == 0)
+        rv = date_parent(reconciliation, sides, &op);
+    if (rv == 0)
+        add_op(reconciliation, &op, sides->intent.written_ms);
+    return rv;
+}
+
 static int reconcile_op(struct replica_reconciliation *reconciliation, const struct replica_op *op)
 {
     struct replica_view *view = reconciliation->step->view;
@@ -305,7 +372,7 @@ static int reconcile_op(struct replica_reconciliation *reconciliation, const str
         rv = compare_op(reconciliation, &sides);
     } else {
         reconciliation->has_skipped = true;
-        add_op(reconciliation, &sides.op, sides.intent.written_ms);
+        rv = keep_op(reconciliation, &sides);
     }
 
     view_sides_close(&sides);
@@ -380,6 +447,7 @@ int replica_view_reconcile(struct replica_reconciliation *reconciliation,
     reconciliation->step = step;
     const int rv = reconcile_some(reconciliation);
     reconciliation->step = NULL;
+    reconciliation->has_parent = false;
     return rv;
 }
 

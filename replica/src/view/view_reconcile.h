@@ -30,6 +30,11 @@ struct replica_reconciliation {
     struct replica_buffer versions; /* conditions on single targets */
     uint64_t removed_hlc;           /* of the newest removal that was seen */
 
+    /* The directory whose time was read last in this call. Its path is borrowed from the view's list. */
+    bool has_parent;
+    struct replica_path parent;
+    struct replica_directory_time parent_time;
+
     struct replica_lines_join join; /* for the op at `offset` */
     bool has_given_up;
 };

@@ -2,6 +2,7 @@
 import json
 import contextlib
 import os
+import pathlib
 import signal
 import subprocess
 import tempfile
@@ -90,6 +91,22 @@ class Put(unittest.TestCase):
             node.cli("put", "v", path, "/log")
             with open(path, "rb") as f:
                 self.assertEqual(node.cli("cat", "v", "log").stdout, f.read())
+
+    def test_a_tree_needs_few_descriptors(self):
+        """Files over 64 KiB travel as descriptors, in both directions."""
+        files = {str(i): os.urandom((64 << 10) + 1) for i in range(150)}
+        with remora.Alone() as node:
+            source, copy = pathlib.Path(node.directory, "source"), pathlib.Path(node.directory, "copy")
+            source.mkdir()
+            for name, data in files.items():
+                (source / name).write_bytes(data)
+
+            node.cli("volume", "create", "v")
+            for limit in 128, 32:
+                prefix = ["prlimit", f"--nofile={limit}"]
+                node.cli("put", "v", str(source), f"/{limit}", prefix=prefix)
+                node.cli("get", "v", f"/{limit}", f"{copy}{limit}", prefix=prefix)
+                self.assertTrue({path.name: path.read_bytes() for path in pathlib.Path(f"{copy}{limit}").iterdir()} == files)
 
     def test_a_file_that_is_made_up_while_it_is_read(self):
         """The kernel's files have another size than they say, or none; they are put as `cp` copies them."""

@@ -1,6 +1,7 @@
 #include "tools/cli/cli.h"
 
 #include "platform/config/token_word.h"
+#include "replica/number.h"
 #include "tools/cli/verbs.h"
 #include "tools/cli/volume/origin.h"
 
@@ -215,6 +216,15 @@ void cli_restore_limits(void)
 {
     if (descriptors.rlim_max > 0)
         (void)setrlimit(RLIMIT_NOFILE, &descriptors);
+}
+
+size_t cli_batch_descriptors(size_t wanted)
+{
+    struct rlimit limit;
+
+    if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur < 4)
+        return 1;
+    return (size_t)replica_min(wanted, limit.rlim_cur / 4);
 }
 
 static int run(struct cli *cli)

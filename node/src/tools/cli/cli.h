@@ -106,6 +106,9 @@ void cli_wake_every(uint32_t ms);
 /* Before another program is started: it gets the limits that this one was given, since some do work for each
  * descriptor that they may have. */
 void cli_restore_limits(void);
+/* How many files one batch may keep open, from 1 to `wanted`. It is a quarter of the process's limit, because a
+ * command can have two batches, and its walk needs descriptors too. */
+size_t cli_batch_descriptors(size_t wanted);
 
 /* A connection, within the time that verbs wait for a node. 0 or an exit code. */
 int cli_connect(struct cli *cli);

@@ -6,7 +6,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
 struct cli_renames_item {
@@ -31,19 +30,11 @@ static void free_item(struct cli_renames_item *item)
     free(item->path);
 }
 
-/* A part of the descriptors that a process may have: the walk needs some, too. */
-static size_t room_for_items(void)
-{
-    struct rlimit limit;
-    size_t quarter = getrlimit(RLIMIT_NOFILE, &limit) == 0 ? (size_t)limit.rlim_cur / 4 : 0;
-    return quarter == 0 ? 1 : quarter < CLI_RENAMES_MAX ? quarter : CLI_RENAMES_MAX;
-}
-
 static struct cli_renames_item *new_item(struct cli_renames *renames, const char *path)
 {
     struct cli_renames_item *item;
     if (renames->items == NULL) {
-        renames->max = room_for_items();
+        renames->max = cli_batch_descriptors(CLI_RENAMES_MAX);
         renames->items = calloc(renames->max, sizeof *renames->items);
     }
     if (renames->items == NULL)

@@ -18,6 +18,7 @@ struct walk {
     bool deep;
     cli_walk_fn visit;
     struct cli_walk_hooks hooks;
+    size_t ahead_max;          /* The hook may open each of these entries. */
     const struct level *level; /* the innermost; NULL unless links are followed */
     void *context;
     char path[REPLICA_PATH_MAX + 1];
@@ -65,14 +66,14 @@ static int walk_entry(struct walk *walk, size_t size, const struct remora_entry 
     return code;
 }
 
-/* Tells of entries from *next on, up to CLI_WALK_AHEAD of them beyond the one that is visited now, and never
+/* Tells of entries from *next on, up to walk->ahead_max of them beyond the one that is visited now, and never
  * beyond a directory: what is in it comes first. */
 static void look_ahead(struct walk *walk, size_t size, const struct remora_entry *entries, size_t now,
                        size_t n, size_t *next)
 {
     if (*next < now)
         *next = now;
-    for (; *next < n && *next < now + CLI_WALK_AHEAD && entries[*next].kind != REMORA_DIRECTORY; ++*next)
+    for (; *next < n && *next < now + walk->ahead_max && entries[*next].kind != REMORA_DIRECTORY; ++*next)
         if (enter(walk, size, entries[*next].path))
             walk->hooks.ahead(walk->context, walk->path, &entries[*next]);
     walk->path[size] = '\0';
@@ -184,6 +185,11 @@ int cli_walk(struct cli *cli, const char *path, bool deep, cli_walk_fn visit, vo
 int cli_walk_with(struct cli *cli, const char *path, cli_walk_fn visit, struct cli_walk_hooks hooks,
                   void *context)
 {
-    struct walk walk = {.cli = cli, .deep = true, .visit = visit, .hooks = hooks, .context = context};
+    struct walk walk = {.cli = cli,
+                        .deep = true,
+                        .visit = visit,
+                        .hooks = hooks,
+                        .ahead_max = cli_batch_descriptors(CLI_WALK_AHEAD),
+                        .context = context};
     return walk_from(&walk, path);
 }

@@ -21,6 +21,7 @@ void cli_put_batch_init(struct cli_batch *batch, struct cli *cli, const struct c
     batch->source = source;
     batch->target = target;
     batch->limits = limits;
+    batch->fds_max = cli_batch_descriptors(CLI_BATCH_FDS);
     batch->load = &batch->loads[0];
 }
 
@@ -292,7 +293,7 @@ int cli_put_batch_add(struct cli_batch *batch, const struct cli_source_item *ite
     struct cli_load *load = batch->load;
     int code = 0;
     /* An entry is at most 40 KiB without its data. */
-    if (large || load->n == CLI_BATCH_ENTRIES || load->fds == CLI_BATCH_FDS ||
+    if (large || load->n == CLI_BATCH_ENTRIES || load->fds == batch->fds_max ||
         load->bytes + reserve + (64u << 10) > CLI_BATCH_BYTES) {
         code = dispatch(batch);
         load = batch->load;

@@ -35,6 +35,7 @@ struct cli_batch {
     const struct cli_source *source;
     const char *target; /* where the source's root goes */
     const struct cli_put_limits *limits;
+    size_t fds_max;   /* of one load */
     uint64_t changes; /* that what was added makes, as limits->changes_size counts them */
     struct cli_load loads[2], *load, *sent; /* being filled; under way, or NULL */
 };

@@ -103,14 +103,28 @@ class Export(unittest.TestCase):
         self.assertIn(b"pipe is skipped", self.run_export(self.volume, self.url, "--exclude", "/blobs/", code=1).stderr)
         self.assertEqual(self.objects(), {"file": b"data", "folder/a": b"data"})
 
+    def test_links_that_lead_nowhere_in_the_volume_are_reported_and_stop_nothing(self):
+        links = {"python": "/usr/bin/python3", "python3": "python", "up": "../../outside", "dangling": "nowhere",
+                 "loop": "loop", "through": "../z/file"}
+        (self.local / "bin").mkdir()
+        for name, target in links.items():
+            (self.local / "bin" / name).symlink_to(target)
+        self.put({"bin/pip": b"1", "z": b"2"})
+
+        result = self.run_export(self.volume, self.url, "--json", code=1)
+        self.assertEqual(json.loads(result.stdout)["left_out"], len(links))
+        for name, target in links.items():
+            self.assertEqual(result.stderr.decode().count(f"bin/{name} is skipped: its target {target} "), 1)
+        self.assertEqual(self.objects(), {"bin/pip": b"1", "z": b"2"})
+        self.assertEqual(self.export("--exclude", "/bin/"), (0, 1))
+
     def test_bad_names_fail_before_the_first_request(self):
-        (self.local / "x-dangling").symlink_to("nowhere")
         self.put({"a": b"1", os.fsdecode(b"y-\xff"): b"2", "/".join(["z" * 250] * 5): b"3"})
-        for excluded, code, message in ("[yz]*", 1, b"x-dangling"), ("[xz]*", 2, b"--exclude y-"), ("[xy]*", 2, b"--exclude zzz"):
-            self.assertIn(message, self.run_export(self.volume, self.url, "--exclude", excluded, code=code).stderr)
+        for excluded, message in ("z*", b"--exclude y-"), ("y*", b"--exclude zzz"):
+            self.assertIn(message, self.run_export(self.volume, self.url, "--exclude", excluded, code=2).stderr)
         self.assertIn(b"s3://", self.run_export(self.volume, "/tmp/out", code=2).stderr)
         self.assertEqual(self.proxy.requests, [])
-        self.assertEqual(self.export("--exclude", "[xyz]*"), (1, 0))
+        self.assertEqual(self.export("--exclude", "[yz]*"), (1, 0))
 
     def test_the_prefix_of_the_volumes_own_data_is_refused(self):
         with bucket_cluster.BucketCluster(1, server=self.server) as cluster:

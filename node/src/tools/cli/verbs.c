@@ -699,7 +699,8 @@ const struct cli_verb CLI_VERBS[] = {
      "A directory's files are written under PREFIX. A single file becomes the\n"
      "object PREFIX, or keeps its name if URL ends with a slash. VOL@TAG exports an earlier version.\n"
      "Objects that an earlier export wrote with the same data are skipped, and no object is deleted.\n"
-     "Symbolic links are followed. The command uses your own credentials (docs/guides/export.md).",
+     "Symbolic links within the volume are followed, and others are skipped with a warning.\n"
+     "The command uses your own credentials (docs/guides/export.md).",
      EXPORT, 2, 3, cli_verb_export},
     {"warm", "VOL [PATH...]", "prefetch files to this node",
      "Prefetches the given paths, or the whole volume, as of the latest commit. If the files do not all\n"

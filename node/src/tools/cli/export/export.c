@@ -1,4 +1,4 @@
-/* remora export. It walks the tree twice: first to check every name and link before any object is written, then to
+/* remora export. It walks the tree twice: first to check every name before any object is written, then to
  * upload. Both walks see the same snapshot. */
 #include "client/json.h"
 #include "tools/cli/export/uploader.h"
@@ -37,15 +37,25 @@ static bool is_folder(const char *prefix)
     return prefix[0] == '\0' || prefix[strlen(prefix) - 1] == '/';
 }
 
+/* Both walks meet the entry, and the first reports it. */
+static void leave_out(struct export_job *job, const char *path, const struct remora_entry *entry)
+{
+    if (job->uploader != NULL)
+        return;
+
+    if (entry->kind == REMORA_SYMLINK)
+        cli_warn("%s is skipped: its target %s is not in the volume", path, entry->target);
+    else
+        cli_warn("%s is skipped: a device, socket or FIFO cannot be an object", path);
+    job->left_out++;
+}
+
 static int export_file(struct export_job *job, const char *path, const struct remora_entry *entry,
                        const char *name)
 {
     char key[S3_KEY_MAX + 1];
     if (entry->kind != REMORA_FILE) {
-        if (job->uploader == NULL) {
-            cli_warn("%s is skipped: a device, socket or FIFO cannot be an object", path);
-            job->left_out++;
-        }
+        leave_out(job, path, entry);
         return 0;
     }
     if (snprintf(key, sizeof key, "%s%s", job->prefix, name) > S3_KEY_MAX || !is_utf8(key))
@@ -69,6 +79,22 @@ static bool is_included(void *context, const char *path, const struct remora_ent
     return !cli_ignore_matches(&job->ignore, NULL, below_top(job, path), entry->kind == REMORA_DIRECTORY);
 }
 
+/* A link that dangles, loops or leaves the volume stays a link, and is then left out. Every virtual environment has
+ * one to its interpreter. The walk reports any other failure. */
+static bool follows_link(void *context, const char *path, const struct remora_entry *link)
+{
+    const struct export_job *job = context;
+    struct remora_entry target;
+
+    if (!is_included(context, path, link))
+        return false;
+
+    const int rv = remora_resolve(job->cli->remora, &job->cli->view, path, &target);
+    if (rv == 0)
+        remora_entry_free(&target);
+    return rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_NOTDIR && rv != REPLICA_E_INVALID;
+}
+
 static int export_entry(void *context, enum cli_walk_when when, const char *path,
                         const struct remora_entry *entry)
 {
@@ -83,7 +109,7 @@ static int walk_source(struct export_job *job)
 {
     if (job->top.kind == REMORA_DIRECTORY)
         return cli_walk_with(job->cli, job->top.path, export_entry,
-                             (struct cli_walk_hooks){.follows = is_included}, job);
+                             (struct cli_walk_hooks){.follows = follows_link}, job);
     return export_file(job, job->top.path, &job->top,
                        is_folder(job->prefix) ? cli_path_last(job->source.text) : "");
 }

@@ -37,7 +37,7 @@ def test_a_move_is_one_commit_and_removes_only_what_has_arrived(fs, volume, v):
             fs.mv(source, target, recursive=True)
     fs.mv(f"{v}/d/*", f"{v}/e/")
     assert committed(volume) == {"e/f": b"f", "d/s/f": b"g", "e/h": b"h"}
-    assert len(volume.log()) == 3 + 1
+    assert len(volume.log()) == 1 + 1
 
 
 def test_entries_move_up_into_a_directory_that_moves_too(fs, volume, v):
@@ -252,7 +252,7 @@ def test_a_transaction_replaces_a_data_set_or_keeps_it(fs, volume, v, replace):
         replace(fs, v)
         assert committed(volume) == before
     assert committed(volume) == {"data/0": b"new"}
-    assert len(volume.log()) == len(before) + 1
+    assert len(volume.log()) == 1 + 1
 
 
 def test_two_volumes_exchange_files_only_outside_a_transaction(fs, volume, v):

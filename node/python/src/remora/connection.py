@@ -225,6 +225,10 @@ class Connection:
             raise exception_of(*call.error)
         return call.result, call.descriptor
 
+    def ignore(self, call: Call) -> None:
+        """Takes the place of `end` for a request without a descriptor, whose reply is no longer wanted."""
+        self._calls.pop(call.number, None)
+
     def _send(self, message: list[Any], descriptors: Sequence[int]) -> None:
         outgoing = Outgoing(message)
 

@@ -1,10 +1,11 @@
-"""Copies, moves and removes files for fsspec. All changes of one call to one volume are a single commit, so a call that
-fails changes nothing."""
+"""Writes, copies, moves and removes files for fsspec. All changes of one call to one volume are a single commit, so a
+call that fails changes nothing."""
 
 from __future__ import annotations
 
 import contextlib
 import errno
+import io
 import logging
 import os
 import posixpath
@@ -16,6 +17,7 @@ from .errors import Conflict, Invalid
 from .merges import Source, Targets
 from .staging import spool
 from .streams import open_reader
+from .upload import Sender
 from .view import View
 
 _log = logging.getLogger("remora")
@@ -228,6 +230,53 @@ class Edits:
         except OSError as problem:
             if problem.errno != errno.ENOTEMPTY:  # A directory keeps the entries that were not selected.
                 raise
+
+
+class NewFiles:
+    """Adds whole files to the edits, many with each request. They are in the views at the end of a `with` block."""
+
+    def __init__(self, edits: Edits, exclusive: bool) -> None:
+        self._edits, self._exclusive = edits, exclusive
+        self._senders: dict[str, Sender] = {}  # by volume
+        self._directories: dict[Place, Place] = {}  # Each has the path to which its symbolic links lead.
+
+    def __enter__(self) -> NewFiles:
+        return self
+
+    def __exit__(self, kind: Any, *_problem: Any) -> None:
+        with contextlib.ExitStack() as unfinished:
+            for sender in self._senders.values():
+                unfinished.callback(sender.abandon)
+            for sender in self._senders.values() if kind is None else ():
+                sender.finish()
+
+    def add_bytes(self, place: Place, data: memoryview) -> None:
+        self._sender(place).add_bytes(self._entry(place), data)
+
+    def add_file(self, place: Place, file: io.BufferedReader) -> None:
+        self._sender(place).add_file(self._entry(place), file)
+
+    def _sender(self, place: Place) -> Sender:
+        if place.volume not in self._senders:
+            view = self._edits.view(place.volume)
+            view.require_writable()
+            self._senders[place.volume] = Sender(view, replace=not self._exclusive)
+        return self._senders[place.volume]
+
+    def _entry(self, place: Place) -> dict[str, Any]:
+        """Follows the links among the parent directories. A link at the end is replaced, like any other file."""
+        if not place.path:
+            raise error_at(errno.EISDIR, place)
+
+        directory, name = posixpath.split(place.path)
+        parent = Place(place.volume, directory)
+        if parent not in self._directories:
+            self._directories[parent] = self._edits.locate(parent, follow=True)[0]
+
+        path = posixpath.join(self._directories[parent].path, name)
+        if self._exclusive:
+            self._edits.exclusive.add(Place(place.volume, path))
+        return {"path": path, "kind": "file", "mode": 0o644}
 
 
 class _Move(NamedTuple):

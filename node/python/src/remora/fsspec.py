@@ -5,8 +5,8 @@ fsspec+remora://VOLUME/PATH.
 
 remora://s3://BUCKET/KEY and remora://hf://OWNER/NAME/PATH read through the volume that has this origin.
 
-fsspec has no commit call. Each written file is therefore committed when it is closed, and mkdir, rm, mv and cp commit
-before they return. The files that a `with fs.transaction:` block writes, moves or removes are committed at its end, with
+fsspec has no commit call. Each written file is therefore committed when it is closed, and pipe, put, mkdir, rm, mv and cp
+commit before they return. The files that a `with fs.transaction:` block writes, moves or removes are committed at its end, with
 one commit per volume, and not at all if the block raises.
 
 A removal or move *joins* its volume to the transaction. A program that replaces a directory goes on to test, list and create it,
@@ -17,26 +17,30 @@ from __future__ import annotations
 
 import contextlib
 import errno
+import functools
 import itertools
 import logging
 import os
 import posixpath
 import re
 from collections.abc import Collection, Iterable, Iterator
+from contextvars import ContextVar
 from datetime import datetime, timezone
 from fnmatch import fnmatchcase
 from glob import has_magic
 from typing import Any, Callable
 
 from fsspec import __version__ as _fsspec_version  # type: ignore
+from fsspec.callbacks import NoOpCallback  # type: ignore
 from fsspec.compression import compr  # type: ignore
 from fsspec.core import get_compression  # type: ignore
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem  # type: ignore
-from fsspec.utils import stringify_path  # type: ignore
+from fsspec.utils import isfilelike, stringify_path  # type: ignore
 
 from . import caches, origins
 from .connection import default_socket
-from .edits import Edits, Place, error_at
+from .downloads import Download, Found, in_turn
+from .edits import Edits, NewFiles, Place, error_at
 from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
 from .streams import Held, Reader, open_complete, open_local
@@ -47,6 +51,20 @@ from .writers import CompressingWriter, Mode, TextWriter, abandoning
 _log = logging.getLogger("remora")
 _SORTS_SOURCES = [int(number) for number in re.findall(r"\d+", _fsspec_version)] < [2023, 9]
 _TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
+
+# The views that the running call has opened, by socket and volume. None: each lookup opens its own.
+_shared_views: ContextVar[dict[tuple[str, str], View] | None] = ContextVar("remora_views", default=None)
+
+
+@contextlib.contextmanager
+def _one_snapshot() -> Iterator[None]:
+    """Lets a call that reads many paths see one commit of each volume, and ask the voters only once."""
+    views = _shared_views.get()
+    token = _shared_views.set({} if views is None else views)
+    try:
+        yield
+    finally:
+        _shared_views.reset(token)
 
 
 def _is_outage(problem: OSError) -> bool:
@@ -69,9 +87,7 @@ class _PicklableReader(Reader):
     """Dask and xarray send open files to their workers. A copy opens the path again, at the same position."""
 
     def __init__(self, fs: RemoraFileSystem, path: str, version: str | None = None) -> None:
-        view, found, entry = fs._find(path, follow=True)
-        if entry["kind"] == "directory":
-            raise error_at(errno.EISDIR, fs._place(path))
+        view, found, entry = fs._find_file(path)
         current = entry.get("content") or entry["stamp"]  # An inline file has no content id.
         if version not in (None, current):  # The workers of one job must not read different versions.
             raise Error(errno.ESTALE, f"{path} was changed after it was opened; open it again")
@@ -108,12 +124,12 @@ class _WalkFailed(Exception):
     """Carries an outage through fsspec's `walk`, which ignores every OSError."""
 
 
-class _Rooted:
-    """Stands in for the file system in fsspec's `copy` and `get`. If their sources have no common prefix, fsspec
-    2022.11 appends each source to the target without a separator, so sources in several volumes get a leading slash.
-    """
+class _Pairing:
+    """Stands in for the file system in fsspec's `copy`, `get` or `put`, to learn which target it assigns to each
+    source. The rules for patterns, lists and trailing slashes depend on the version of fsspec."""
 
-    def __init__(self, fs: RemoraFileSystem, source: Any) -> None:
+    def __init__(self, fs: RemoraFileSystem, source: Any = None) -> None:
+        self.pairs: list[tuple[Any, Any]] = []
         self._fs, self._source = fs, source
         is_literal = isinstance(source, str) and fs._is_literal(source)
         # fsspec gets this source, because it would choose the targets of a pattern for the real one.
@@ -123,21 +139,45 @@ class _Rooted:
         return getattr(self._fs, name)
 
     def expand_path(self, _source: Any, *arguments: Any, **options: Any) -> list[str]:
+        """If the sources have no common prefix, fsspec 2022.11 appends each to the target without a separator. So
+        sources in several volumes get a leading slash."""
         paths = self._fs.expand_path(self._source, *arguments, **options)
         root = "/" if len({self._fs._place(path).volume for path in paths}) > 1 else ""
         return [root + path for path in paths]
 
+    def cp_file(self, path1: Any, path2: Any, **_options: Any) -> None:
+        self.pairs.append((path1, path2))
 
-class _Pairing(_Rooted):
-    """Runs fsspec's `copy` without copying, to learn which target it assigns to each source. The rules for patterns,
-    lists and trailing slashes depend on the version of fsspec."""
+    get_file = put_file = cp_file
 
-    def __init__(self, fs: RemoraFileSystem, source: Any) -> None:
-        super().__init__(fs, source)
-        self.pairs: list[tuple[Place, Place]] = []
 
-    def cp_file(self, path1: str, path2: str, **_options: Any) -> None:
-        self.pairs.append((self._fs._place(path1), self._fs._place(path2)))
+def _report_each(pairs: list[tuple[Any, Any]], callback: Any) -> Iterator[tuple[Any, Any, Any]]:
+    """Tells a callback of `get` or `put` about each pair, and yields the pair with the callback for its bytes."""
+    callback = callback or NoOpCallback()
+    callback.set_size(len(pairs))
+    for source, target in callback.wrap(pairs):
+        if hasattr(type(callback), "branched"):
+            with callback.branched(source, target) as child:
+                yield source, target, child
+        else:  # before fsspec 2024
+            options: dict[str, Any] = {}
+            callback.branch(source, target, options)
+            yield source, target, options.get("callback") or NoOpCallback()
+
+
+def _save(download: Download, target: str, progress: Any) -> None:
+    """Copies a file or an empty directory to a local path. A missing source leaves that path as it is."""
+    if isinstance(download.failure, IsADirectoryError):
+        os.makedirs(target, exist_ok=True)
+        return
+    if download.failure is not None:
+        raise download.failure
+
+    os.makedirs(os.path.dirname(target) or ".", exist_ok=True)
+    progress.set_size(download.size)
+    with open(target, "wb") as file:
+        for piece in download.pieces():
+            progress.relative_update(file.write(piece))
 
 
 def _as_text(paths: Any) -> Any:
@@ -220,10 +260,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     # Reading
 
-    def _find(self, path: Any, follow: bool) -> tuple[View, str, dict[str, Any]]:
+    def _find(self, path: Any, follow: bool) -> Found:
         """Returns a view of the latest commit, the path without symbolic links, and its entry.
 
-        Views are not reused, because the name of a volume can pass to another volume at any time."""
+        A view does not outlast its call, because the name of a volume can pass to another volume at any time."""
         place = self._place(path)
         if not place.volume:
             raise IsADirectoryError(errno.EISDIR, "the URL names no volume; use remora://VOLUME/PATH")
@@ -235,8 +275,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                 raise error_at(errno.ENOENT, place)
             return view, found, entry
 
-        is_current = not self._is_url(path) or origins.open_for_read(self._socket, place.volume, place.path)
-        view = View(self._socket, volume=place.volume, read_only=True)
+        view, views, is_current = View(self._socket, volume=place.volume, read_only=True), _shared_views.get(), True
+        if self._is_url(path):  # It may bring a new listing, which an earlier view would lack.
+            is_current = origins.open_for_read(self._socket, place.volume, place.path)
+        elif views is not None:
+            view = views.setdefault((self._socket, place.volume), view)
+
         found, entry = view.locate(place.path, follow)
         if entry is None and not is_current:
             view.close()
@@ -247,6 +291,12 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             raise error_at(errno.ENOENT, place)
 
         view.held = True  # A restart of the node is then an error, instead of another version in the middle of a read.
+        return view, found, entry
+
+    def _find_file(self, path: Any) -> Found:
+        view, found, entry = self._find(path, follow=True)
+        if entry["kind"] == "directory":
+            raise error_at(errno.EISDIR, self._place(path))
         return view, found, entry
 
     @staticmethod
@@ -335,30 +385,18 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             elif handler != "omit":
                 raise failure.__cause__ or failure from None
 
-    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **options: Any) -> bytes:
-        """`start` and `end` have the same meaning as in a slice."""
-        if options.get("compression"):
-            return bytes(super().cat_file(path, start, end, **options))
-        with self.open(path, "rb", **options) as file:
-            first, last, _ = slice(start, end).indices(file.size)
-            file.seek(first)
-            return bytes(file.read(max(0, last - first)))
+    @_one_snapshot()
+    def find(self, *arguments: Any, **options: Any) -> Any:
+        return super().find(*arguments, **options)
 
-    def get(self, rpath: Any, lpath: Any, *arguments: Any, **options: Any) -> None:
-        rpath, lpath = _align(rpath, lpath, self._strip_protocol)
-        rooted = _Rooted(self, rpath)
-        AbstractFileSystem.get(rooted, rooted.source, lpath, *arguments, **options)
-
-    def put(self, lpath: Any, rpath: Any, *arguments: Any, **options: Any) -> None:
-        super().put(*_align(lpath, rpath, os.path.abspath), *arguments, **options)
-
-    def put_file(self, lpath: Any, rpath: Any, *arguments: Any, **options: Any) -> None:
-        if not caches.upload(self, os.fspath(lpath), rpath):
-            super().put_file(lpath, rpath, *arguments, **options)
+    @_one_snapshot()
+    def sizes(self, paths: Iterable[str]) -> list[int]:
+        return [self.size(path) for path in paths]
 
     def _is_literal(self, path: str) -> bool:
         return has_magic(path) and "*" not in path and self.exists(path)
 
+    @_one_snapshot()
     def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
         """An existing name with brackets or a question mark is not a pattern."""
         paths = self._strip_protocol(_as_list(path) if isinstance(path, (str, os.PathLike)) else list(path))
@@ -373,7 +411,130 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                 raise
         return sorted(found)
 
-    # Files
+    # Reading whole files and ranges
+
+    def _download(self, path: Any, start: int | None = None, end: int | None = None) -> Download:
+        return Download(functools.partial(self._find_file, path), start, end)
+
+    def cat_file(self, path: str, start: int | None = None, end: int | None = None, **options: Any) -> bytes:
+        """`start` and `end` have the same meaning as in a slice."""
+        if options.get("compression"):
+            return bytes(super().cat_file(path, start, end, **options))
+        with contextlib.closing(self._download(path, start, end)) as download:
+            return download.read()
+
+    @_one_snapshot()
+    def cat_ranges(
+        self, paths: list[str], starts: Any, ends: Any, max_gap: None = None, on_error: str = "return", **options: Any
+    ) -> list[bytes | OSError]:
+        if options.get("compression") or max_gap is not None or not isinstance(paths, list):
+            return list(super().cat_ranges(paths, starts, ends, max_gap, on_error=on_error, **options))
+
+        starts, ends = (bound if isinstance(bound, list) else [bound] * len(paths) for bound in (starts, ends))
+        if not len(paths) == len(starts) == len(ends):
+            raise Invalid(f"{len(paths)} paths have {len(starts)} starts and {len(ends)} ends; pass lists of equal length")
+
+        results: list[bytes | OSError] = []
+        with in_turn(map(self._download, paths, starts, ends)) as downloads:
+            for download in downloads:
+                try:
+                    results.append(download.read())
+                except OSError as problem:
+                    if on_error != "return":
+                        raise
+                    results.append(problem)
+        return results
+
+    @_one_snapshot()
+    def cat(self, path: Any, recursive: bool = False, on_error: str = "raise", **options: Any) -> Any:
+        if options.get("compression"):
+            return super().cat(path, recursive, on_error, **options)
+
+        start, end = options.pop("start", None), options.pop("end", None)
+        paths = self.expand_path(path, recursive, options.get("maxdepth"))
+        if not isinstance(path, list) and paths == [self._strip_protocol(path)]:
+            return self.cat_file(paths[0], start, end)
+
+        results = self.cat_ranges(paths, start, end, on_error="raise" if on_error == "raise" else "return")
+        return {path: data for path, data in zip(paths, results) if isinstance(data, bytes) or on_error == "return"}
+
+    @_one_snapshot()
+    def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any) -> None:
+        rpath, lpath = _align(rpath, lpath, self._strip_protocol)
+        pairing = _Pairing(self, rpath)
+        AbstractFileSystem.get(pairing, pairing.source, lpath, recursive, NoOpCallback(), *arguments, **options)
+        reported = _report_each(pairing.pairs, callback)
+
+        if options.get("compression") or any(isfilelike(target) for _, target in pairing.pairs):
+            for source, target, progress in reported:
+                self.get_file(source, target, callback=progress, compression=options.get("compression"))
+            return
+
+        with in_turn(self._download(source) for source, _ in pairing.pairs) as downloads:
+            for (_, target, progress), download in zip(reported, downloads):
+                _save(download, os.fspath(target), progress)
+
+    # Writing whole files
+
+    def _needs_open(self, options: dict[str, Any]) -> bool:
+        """Only a file object can compress, or wait for a later commit."""
+        return bool(self._intrans or options.get("compression") or not options.get("autocommit", True))
+
+    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
+        self.pipe({path: value}, mode=mode, **options)
+
+    def pipe(self, path: Any, value: Any = None, mode: str = "overwrite", **options: Any) -> None:
+        values = path if isinstance(path, dict) else {path: value}
+        if self._needs_open(options):
+            for target, data in values.items():
+                with self.open(target, "xb" if mode == "create" else "wb", **options) as file:
+                    file.write(data)
+            return
+
+        # Requests may overtake each other, so only the last value of a path is sent.
+        places = {self._place(target): memoryview(data) for target, data in values.items()}
+        with Edits(self._socket) as edits, NewFiles(edits, exclusive=mode == "create") as files:
+            for place, data in places.items():
+                files.add_bytes(place, data)
+
+    def put_file(self, lpath: Any, rpath: Any, callback: Any = None, **options: Any) -> None:
+        self._upload([(lpath, rpath, callback or NoOpCallback())], options)
+
+    def put(self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any) -> None:
+        pairing = _Pairing(self)
+        AbstractFileSystem.put(pairing, *_align(lpath, rpath, os.path.abspath), recursive, NoOpCallback(), *arguments, **options)
+
+        options.pop("maxdepth", None)
+        last_sources = {target: source for source, target in pairing.pairs}  # as in `pipe`
+        self._upload(_report_each([(source, target) for target, source in last_sources.items()], callback), options)
+
+    def _upload(self, transfers: Iterable[tuple[Any, Any, Any]], options: dict[str, Any]) -> None:
+        """Each transfer has a local path, its target, and the callback for its bytes."""
+        volumes: set[str] = set()
+        with Edits(self._socket) as edits, NewFiles(edits, exclusive=options.get("mode") == "create") as files:
+            for source, target, progress in transfers:
+                if caches.upload(self, os.fspath(source), target):
+                    continue
+                if self._needs_open(options):
+                    super().put_file(source, target, callback=progress, **options)
+                    continue
+
+                # fsspec's own `put` calls `makedirs` for each parent, which creates a missing volume.
+                place, is_directory = self._place(target), os.path.isdir(source)
+                if (place.path if is_directory else posixpath.dirname(place.path)) == "" and place.volume not in volumes:
+                    self._make(Place(place.volume, ""), exist_ok=True, parents=True)
+                    volumes.add(place.volume)
+
+                if is_directory:
+                    edits.make_directory(place)
+                    continue
+                with open(source, "rb") as file:
+                    size = os.fstat(file.fileno()).st_size
+                    progress.set_size(size)
+                    files.add_file(place, file)
+                    progress.relative_update(size)
+
+    # File objects
 
     def open(
         self,
@@ -420,10 +581,6 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         if options.get("cache_type") == "none" and _is_for_block_cache():
             return _BlockReader(self, path, reader, block_size)
         return reader
-
-    def pipe_file(self, path: str, value: Any, mode: str = "overwrite", **options: Any) -> None:
-        with self.open(path, "xb" if mode == "create" else "wb", **options) as file:
-            file.write(value)
 
     @property
     def transaction(self) -> RemoraTransaction:
@@ -485,11 +642,14 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
         sources, targets = _align(path1, path2, self._strip_protocol)
         pairing = _Pairing(self, sources)
-        AbstractFileSystem.copy(pairing, pairing.source, targets, recursive=recursive, maxdepth=maxdepth)
+        with _one_snapshot():
+            AbstractFileSystem.copy(pairing, pairing.source, targets, recursive=recursive, maxdepth=maxdepth)
+
+        pairs = [(self._place(source), self._place(target)) for source, target in pairing.pairs]
         if targets != path2:  # The caller's order matters if one pair replaces the source of another.
             order = {self._place(target): i for i, target in enumerate(path2)}
-            pairing.pairs.sort(key=lambda pair: order[pair[1]])
-        return pairing.pairs
+            pairs.sort(key=lambda pair: order[pair[1]])
+        return pairs
 
     @contextlib.contextmanager
     def _copying(self, named: Collection[Place], targets: Any, action: str) -> Iterator[Edits]:

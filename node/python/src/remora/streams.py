@@ -153,9 +153,13 @@ class Held(InPlace):
 
     def _read_held(self, buffer: Any) -> int:
         self._hold()
+        return self._read_into(buffer, **self.read_params())
+
+    def read_params(self) -> dict[str, Any]:
+        """The parameters by which fs.read names this file."""
         if not self._entry:
-            return super().readinto(buffer)
-        return self._read_into(buffer, path=self._entry["path"], handle=self._entry["handle"], trust_disk=self._trust_disk)
+            return {"path": self.name}
+        return {"path": self._entry["path"], "handle": self._entry["handle"], "trust_disk": self._trust_disk}
 
     def close(self) -> None:
         """The garbage collector may call this within another request, so the release is not awaited."""

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import io
 import os
+import resource
 import stat
 from collections import deque
 from collections.abc import Iterator
@@ -10,9 +12,10 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union
 
-from .connection import Call
-from .errors import Invalid
+from .connection import Call, Connection
+from .errors import Conflict, Invalid
 from .staging import spool
+from .streams import CHUNK, open_unnamed, reader_of
 from .twin import Call as Twin
 from .view import View
 from .wire import DESCRIPTORS_MAX
@@ -25,7 +28,7 @@ _GROUPS_UNDER_WAY = 4  # the node syncs one while it reads the next
 Source = Union[str, "os.PathLike[str]", IO[bytes]]
 
 
-class _Sender:
+class Sender:
     """Puts entries into a view, with several requests in flight."""
 
     def __init__(self, view: View, replace: bool) -> None:
@@ -34,7 +37,34 @@ class _Sender:
         self._entries: list[dict[str, Any]] = []
         self._descriptors: list[int] = []
         self._bytes = 0
-        self._sent: deque[Call] = deque()
+        self._sent: deque[tuple[Connection, Call]] = deque()
+
+        # The kernel also counts the descriptors that the node has not received yet against the process's limit.
+        share = resource.getrlimit(resource.RLIMIT_NOFILE)[0] // (2 * _GROUPS_UNDER_WAY)
+        self._descriptors_max = max(1, min(DESCRIPTORS_MAX, share))
+
+    def add_bytes(self, entry: dict[str, Any], data: memoryview) -> None:
+        if data.nbytes <= CHUNK:
+            self.add({**entry, "data": bytes(data)})
+            return
+
+        with open(open_unnamed(self._view.requires_encryption()), "wb") as copy:
+            copy.write(data)
+            descriptor = reader_of(copy.fileno())
+        self.add(entry, descriptor)
+
+    def add_file(self, entry: dict[str, Any], file: io.BufferedReader) -> None:
+        """Unlike a descriptor in `add`, the file may change meanwhile, as the log of a running job does."""
+        begun = file.read(CHUNK + 1)
+        if len(begun) <= CHUNK:
+            self.add({**entry, "data": begun})
+            return
+
+        try:
+            self._view.call("fs.put", [file.fileno()], writes=True, entries=[{**entry, "fd": 0}], parents=True,
+                            replace=self._replace)
+        except Conflict:
+            self.add_stream(entry, begun, file)
 
     def add_stream(self, entry: dict[str, Any], begun: bytes, source: IO[bytes]) -> None:
         self.add(entry, spool(self._view, entry["path"], begun, source))
@@ -47,7 +77,7 @@ class _Sender:
         self._entries.append(entry)
         self._bytes += len(entry.get("data", b"")) + len(entry["path"]) + 100
         if (
-            len(self._descriptors) == DESCRIPTORS_MAX
+            len(self._descriptors) == self._descriptors_max
             or self._bytes > _GROUP_BYTES
             or len(self._entries) == _GROUP_ENTRIES
         ):
@@ -58,11 +88,15 @@ class _Sender:
         self._view.count_write()
         params = {"view": view, "entries": self._entries, "parents": True, "replace": self._replace}
         try:
-            self._sent.append(connection.begin("fs.put", params, self._descriptors))
+            self._sent.append((connection, connection.begin("fs.put", params, self._descriptors)))
         finally:
             self._drop()
         while len(self._sent) >= _GROUPS_UNDER_WAY:
-            connection.end(self._sent.popleft())
+            self._end_oldest()
+
+    def _end_oldest(self) -> None:
+        connection, call = self._sent.popleft()
+        connection.end(call)
 
     def _drop(self) -> None:
         for descriptor in self._descriptors:
@@ -85,10 +119,13 @@ class _Sender:
         if self._entries:
             self._send()
         while self._sent:
-            self._view.attach()[0].end(self._sent.popleft())
+            self._end_oldest()
 
     def abandon(self) -> None:
         self._drop()
+        while self._sent:
+            connection, call = self._sent.pop()
+            connection.ignore(call)
 
 
 def _attributes(status: os.stat_result) -> dict[str, Any]:
@@ -99,7 +136,7 @@ def _attributes(status: os.stat_result) -> dict[str, Any]:
     return attributes
 
 
-def _send_path(sender: _Sender, local: str, remote: str, mode: int | None, follow: bool) -> None:
+def _send_path(sender: Sender, local: str, remote: str, mode: int | None, follow: bool) -> None:
     status = os.stat(local, follow_symlinks=follow)
     entry: dict[str, Any] = {"path": remote, **_attributes(status)}
     if mode is not None:
@@ -126,7 +163,7 @@ def _is_seekable(source: IO[bytes]) -> bool:
     return source.seekable() if hasattr(source, "seekable") else hasattr(source, "seek")
 
 
-def _send_stream(sender: _Sender, source: IO[bytes], remote: str, mode: int | None) -> None:
+def _send_stream(sender: Sender, source: IO[bytes], remote: str, mode: int | None) -> None:
     """Uploads from the current position, or from the start if the position is the end: a buffer that has just been
     written is positioned there. Small data is sent inline, and larger data through a temporary file."""
     entry: dict[str, Any] = {"path": remote, "kind": "file", "mode": 0o644 if mode is None else mode}
@@ -174,10 +211,10 @@ class BatchUpload:
         self._open_view = open_view
         self._commit_params = commit_params
         self._force = force
-        self._steps: list[Callable[[_Sender], None]] = []
+        self._steps: list[Callable[[Sender], None]] = []
         self._has_ended = False
 
-    def _add(self, step: Callable[[_Sender], None]) -> None:
+    def _add(self, step: Callable[[Sender], None]) -> None:
         if self._has_ended:
             raise Invalid("this batch has ended and uploads nothing more; add files inside its `with` block")
         self._steps.append(step)
@@ -209,7 +246,7 @@ class BatchUpload:
         if not os.path.isdir(local):
             raise NotADirectoryError(20, os.strerror(20), local)
 
-        def send(sender: _Sender) -> None:
+        def send(sender: Sender) -> None:
             is_empty = True
             directories = []
             for path, is_directory in _walk(local, recursive):
@@ -229,7 +266,7 @@ class BatchUpload:
 
     def _upload(self) -> None:
         view = self._open_view()
-        sender = _Sender(view, self._force)
+        sender = Sender(view, self._force)
         try:
             view.require_writable()
             for step in self._steps:

@@ -81,6 +81,14 @@ struct outlook {
 static int look_ahead(struct incoming *incoming, int socket, uint8_t *room, struct outlook *ret_outlook)
 {
     const size_t here = incoming->bytes.size;
+
+    /* Deep inside a long value, such as a file's data, no write can reach the next message. A look would only copy the
+     * bytes twice. */
+    if (incoming->frame.at >= here + 2 * INCOMING_READ_SIZE) {
+        *ret_outlook = (struct outlook){.end = here + INCOMING_READ_SIZE, .take = INCOMING_READ_SIZE};
+        return 0;
+    }
+
     struct iovec piece = {room, INCOMING_READ_SIZE};
     /* Without a buffer for descriptors: MSG_CTRUNC in the flags tells that there are some. */
     struct msghdr message = {.msg_iov = &piece, .msg_iovlen = 1};

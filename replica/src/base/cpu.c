@@ -11,6 +11,8 @@
 #define SAVES_AVX    0x06u
 #define SAVES_AVX512 0xe6u
 
+#define BIT_VP2INTERSECT (1u << 8) /* Older compilers have no name for it. */
+
 struct leaf {
     unsigned a, b, c, d;
 };
@@ -37,7 +39,8 @@ static unsigned detect_features(void)
     return (has_all(saved, SAVES_AVX) && has_all(more.b, bit_AVX2) ? CPU_AVX2 : 0u) |
            (has_all(saved, SAVES_AVX512) && has_all(more.b, bit_AVX512F | bit_AVX512BW) ? CPU_AVX512 : 0u) |
            (has_all(basic.c, bit_SSSE3 | bit_SSE4_1) && has_all(more.b, bit_SHA) ? CPU_SHA : 0u) |
-           (has_all(amd.c, bit_SSE4a) ? CPU_SSE4A : 0u);
+           (has_all(amd.c, bit_SSE4a) ? CPU_SSE4A : 0u) |
+           (has_all(more.d, BIT_VP2INTERSECT) ? CPU_VP2INTERSECT : 0u);
 }
 
 /* CPUID traps in a virtual machine, so the answer is kept. No result depends on it, so the library stays pure. */

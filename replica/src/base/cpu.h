@@ -10,6 +10,7 @@ enum cpu_feature {
     CPU_AVX512 = 1 << 1, /* F and BW */
     CPU_SHA = 1 << 2,    /* with SSSE3 and SSE4.1 */
     CPU_SSE4A = 1 << 3,
+    CPU_VP2INTERSECT = 1 << 4,
 };
 
 /* False on other architectures, and if the kernel does not save the registers that the instructions use. */

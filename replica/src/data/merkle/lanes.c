@@ -16,13 +16,28 @@ struct kernel {
     size_t width;
 };
 
+#ifdef __x86_64__
+/* The number of messages from which AVX-512 is faster than the alternative. */
+static size_t count_for_avx512(bool has_sha)
+{
+    if (!has_sha)
+        return 3;
+
+    /* Only AMD's CPUs have SSE4a, and their SHA extensions are faster than Intel's. */
+    if (!cpu_has(CPU_SSE4A))
+        return 8;
+
+    /* Zen 5 added VP2INTERSECT, and executes 512 bits at once. Zen 4 takes two steps, and never gains. */
+    return cpu_has(CPU_VP2INTERSECT) ? 12 : SIZE_MAX;
+}
+#endif
+
 /* A kernel takes the same time however many of its lanes are used, so it pays off only from some number of messages on. */
 static struct kernel choose_kernel(enum replica_lanes_algorithm algorithm, size_t n)
 {
 #ifdef __x86_64__
     const bool is_md5 = algorithm == REPLICA_LANES_MD5, has_sha = !is_md5 && cpu_has(CPU_SHA);
-    const bool has_fast_sha = has_sha && cpu_has(CPU_SSE4A); /* Only AMD's CPUs have SSE4a. */
-    if (cpu_has(CPU_AVX512) && !has_fast_sha && n >= (has_sha ? 8 : 3))
+    if (cpu_has(CPU_AVX512) && n >= count_for_avx512(has_sha))
         return (struct kernel){is_md5 ? lanes_avx512_md5 : lanes_avx512_sha256, 16};
     if (has_sha && n >= 2)
         return (struct kernel){lanes_pair_sha256, 2};

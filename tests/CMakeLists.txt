@@ -182,6 +182,8 @@ target_link_libraries(bench_crowd PRIVATE sim)
 target_link_options(bench_crowd PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=disk_memory_data_write)
 add_executable(bench_committers bench/committers.c)
 target_link_libraries(bench_committers PRIVATE remora_client Threads::Threads)
+add_executable(bench_wide_client bench/wide_client.c)
+target_link_libraries(bench_wide_client PRIVATE remora_client)
 
 # A sanitizer brings symbols of its own into the archives.
 if(NOT REMORA_SANITIZE)

@@ -19,14 +19,19 @@ def remove(*paths):
     subprocess.run(["rm", "-rf", *paths], check=True)
 
 
+def touch_memory(size):
+    """The first use of memory costs several times as much in a virtual machine whose host takes back what is free."""
+    if size > 0:
+        mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE).close()
+
+
 def cool(size):
     """The same start for us and for the yardstick. What was written is on the disk, and what is read comes from there (that only root can have). And
-    memory for `size` bytes has just been in use: that of a virtual machine whose host takes back what is free costs several times as much."""
+    memory for `size` bytes has just been in use."""
     os.sync()
     with contextlib.suppress(OSError), open("/proc/sys/vm/drop_caches", "w") as file:
         file.write("1")
-    if size > 0:
-        mmap.mmap(-1, size, flags=mmap.MAP_PRIVATE | mmap.MAP_ANONYMOUS | mmap.MAP_POPULATE).close()
+    touch_memory(size)
 
 
 def hash_on_all_cores(path):

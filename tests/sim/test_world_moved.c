@@ -1,8 +1,11 @@
 /* A view may move a file whose bytes its node never had: they are others' to keep, for as long as history is. */
 #include "change_support.h"
 
+#include "peer/peer.h"
 #include "replica/error.h"
+#include "replica/history.h"
 #include "volume/quorum/quorum.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #define SIZE    100000 /* does not travel in a delta record */
 #define NODES   8
@@ -95,7 +98,8 @@ static int no_mint(void *context, size_t from, size_t to, enum gossip_module mod
 {
     (void)context;
     (void)to;
-    return from == MOVER && module == GOSSIP_MODULE_QUORUM && (type == QUORUM_MINT || type == QUORUM_SEQUENCE);
+    return from == MOVER && module == GOSSIP_MODULE_QUORUM &&
+           (type == QUORUM_MINT || type == QUORUM_SEQUENCE);
 }
 
 /* Three that have no seat yet. */
@@ -108,6 +112,17 @@ static void choose_next(const struct test_three *three, size_t ret_next[3])
             ret_next[n++] = node;
     }
     assert_int_equal(n, 3);
+}
+
+/* A voter that still has the ids of that time would know for certain that the commit has expired. */
+static void expect_forgotten(const struct test_three *three, const size_t voters[3])
+{
+    const uint64_t hlc = world_peer(three->world, MOVER)->quorum.commits[0]->stamp.hlc;
+
+    for (size_t i = 0; i < 3; i++) {
+        const struct replica_volume *volume = world_volume(three->world, voters[i], &three->volume);
+        assert_true(replica_volume_history_may_be_forgotten(volume, hlc));
+    }
 }
 
 /* The same once the commit has its stamp, and may have been minted: it ends when the floor has passed it. */
@@ -126,11 +141,13 @@ static void nor_does_what_was_stamped(void **state)
     choose_next(&three, next);
     test_change_ask(&three, 1, next, 3);
     test_change_await(&three, next[0], 2, GOSSIP_PHASE_FINAL);
+    test_publish(&three, 0, "later", "text"); /* A voter may not sweep again before its next checkpoint. */
     world_run_for(three.world, 5 * PASS_MS);
+    expect_forgotten(&three, next);
     world_network_set_filter(three.world, NULL, NULL);
     world_link_rejoin(three.world, MOVER);
     world_run_for(three.world, PASS_MS);
-    /* The voters would have forgotten the commit's id by now, so its fate is reported as unknown first. */
+    /* The voters have forgotten the commit's id by now, so its fate is reported as unknown first. */
     assert_int_equal(world_view_commit(three.world, MOVER, &three.views[MOVER]), REPLICA_E_INDETERMINATE);
     assert_int_equal(world_view_commit(three.world, MOVER, &three.views[MOVER]), REPLICA_E_STALE);
     test_publish(&three, MOVER, "other", "text");

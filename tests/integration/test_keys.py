@@ -71,6 +71,25 @@ class Keys(unittest.TestCase):
             use_key(worker, other)
             worker.start().cli("put", "v", "-", "/again", input=b"3")
 
+    def test_an_expiry_is_a_problem_only_of_the_node_that_has_the_credential(self):
+        cluster = remora.Cluster(1)
+        expired = os.path.join(cluster.directory, "expired.key")
+        remora.run("keygen", expired, "--from", cluster.key, "--role", "cache", "--expires", "500ms", check=True)
+        guest, bystander = cluster.add("guest", key=derive(cluster, "guest")[0]), cluster.add("bystander")
+        with cluster:
+            cluster[1].cli("volume", "create", "v")
+            wait_listed(bystander, 3)
+            guest.kill()
+            use_key(guest, expired)
+            guest.start()
+
+            refusal = f"refused the peer at {guest.endpoint}: its credential has expired"
+            remora.wait_for("the bystander dials the guest", lambda: refusal in bystander.tail(1 << 20))
+            self.assertNotIn(b"expired", remora.run("doctor", "--json", "--socket", bystander.socket).stdout)
+
+            self.assertIn(b"credential has expired", guest.cli_answered("ls", "v", "--timeout", "1", check=7).stderr)
+            self.assertRegex(guest.cli("status", check=1).stdout.decode(), "problems +this node's credential has expired")
+
     def test_it_survives_a_crash_and_reaches_nodes_that_were_away(self):
         cluster = remora.Cluster(1)
         stolen, stolen_id = derive(cluster, "stolen")

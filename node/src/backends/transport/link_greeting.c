@@ -194,9 +194,9 @@ void node_link_greeting_on_answer(struct node_channel_actor *channel, struct nod
         return;
     }
 
-    /* A revocation is intended, so it is no problem of this node. */
+    /* The end of the peer's credential is intended, so it is no problem of this node. */
     node_transport_log(channel, 2, "refused the peer at %s: %s", link->endpoint, answer.reason);
-    if (strcmp(answer.reason, NODE_REASON_REVOKED) != 0)
+    if (code != REPLICA_E_EXPIRED && strcmp(answer.reason, NODE_REASON_REVOKED) != 0)
         node_link_table_refused(channel, link, answer.reason);
     node_link_back_off(channel, link);
 }

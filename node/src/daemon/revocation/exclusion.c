@@ -16,7 +16,7 @@ static bool is_credible(const struct gossip_peer *peer, const char *endpoint)
     return gossip_member_alive(member) <= 1;
 }
 
-bool node_exclusion_is_revoked(struct node *node)
+static bool is_revoked(struct node *node)
 {
     struct node_refusal refusals[REFUSALS_MAX];
     const size_t n = node_transport_refusals(node_get_transport(node), refusals, REFUSALS_MAX);
@@ -25,4 +25,23 @@ bool node_exclusion_is_revoked(struct node *node)
             is_credible(node_get_peer(node), refusals[i].endpoint))
             return true;
     return false;
+}
+
+static bool has_expired(struct node *node)
+{
+    const struct node_keyring *keyring = node_get_keyring(node);
+    if (keyring == NULL)
+        return false;
+
+    const uint64_t expires_ms = node_keyring_expires(keyring);
+    return expires_ms != 0 && expires_ms <= node_wall_ms();
+}
+
+const char *node_exclusion_reason(struct node *node)
+{
+    if (has_expired(node))
+        return "this node's credential has expired";
+    if (is_revoked(node))
+        return "this node's credential has been revoked";
+    return NULL;
 }

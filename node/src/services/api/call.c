@@ -324,9 +324,9 @@ int api_call_fail(struct api_call *call, int code, const char *format, ...)
         snprintf(text, sizeof text, "%s: the node is stopping; try again after it has restarted",
                  call->method->name);
     } else if (code == REPLICA_E_UNAVAILABLE && !call->api->stopping &&
-               node_exclusion_is_revoked(api_node(call->api))) {
+               node_exclusion_reason(api_node(call->api)) != NULL) {
         code = REPLICA_E_DENIED;
-        snprintf(text, sizeof text, NODE_EXCLUSION_PROBLEM ": " NODE_EXCLUSION_ADVICE);
+        snprintf(text, sizeof text, "%s: " NODE_EXCLUSION_ADVICE, node_exclusion_reason(api_node(call->api)));
     } else if (code == REPLICA_E_UNAVAILABLE && !call->api->stopping) {
         append_standing(call, text);
     }

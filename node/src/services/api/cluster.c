@@ -52,7 +52,10 @@ void api_cluster_node_info(struct api_call *call)
     api_pack_cstr(&call->result, "data", config->data);
     if (api_pack_has(&call->result, "key_file", config->key != NULL))
         api_pack_cstr(&call->result, "key_file", config->key);
-    api_pack_bool(&call->result, "revoked", node_exclusion_is_revoked(api_node(call->api)));
+    const char *exclusion = node_exclusion_reason(api_node(call->api));
+    api_pack_bool(&call->result, "revoked", exclusion != NULL);
+    if (api_pack_has(&call->result, "exclusion", exclusion != NULL))
+        api_pack_cstr(&call->result, "exclusion", exclusion);
     api_pack_bool(&call->result, "grace_period", node_grace_has_begun());
     api_pack_uint(&call->result, "data_device", data.st_dev);
     api_pack_uint(&call->result, "data_inode", data.st_ino);

@@ -466,13 +466,14 @@ static void look_at_rewrites(struct api_call *call, struct doctor_report *report
     }
 }
 
-/* To a revoked node all others seem to be down, so its findings about them would mislead. */
+/* To an excluded node all others seem to be down, so its findings about them would mislead. */
 static void look_at_peers(struct api_call *call, struct doctor *doctor)
 {
     const bool is_parted = doctor_network_diagnose(doctor->network, &doctor->report);
-    if (node_exclusion_is_revoked(api_node(call->api))) {
+    const char *exclusion = node_exclusion_reason(api_node(call->api));
+    if (exclusion != NULL) {
         doctor_say(&doctor->report, "join", DOCTOR_WRONG, NODE_EXCLUSION_ADVICE,
-                   NODE_EXCLUSION_PROBLEM ", so the cluster cannot be checked from here");
+                   "%s, so the cluster cannot be checked from here", exclusion);
         return;
     }
     look_at_cluster(call, is_parted, &doctor->report);

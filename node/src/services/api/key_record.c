@@ -28,8 +28,8 @@ static int read_recording(struct api_call *call, struct recording *recording)
     if (!node_keyring_accepts(node_get_keyring(node), &lineage.keys[0].id))
         return api_call_fail(call, REPLICA_E_DENIED, "the issuer's key belongs to another cluster");
     if (node_revoked_covers(node_revoker_set(node_get_revoker(node)), &lineage) ||
-        node_exclusion_is_revoked(node))
-        return api_call_fail(call, REPLICA_E_DENIED, "the issuer's credential was revoked");
+        node_exclusion_reason(node) != NULL)
+        return api_call_fail(call, REPLICA_E_DENIED, "the issuer's credential was revoked or has expired");
 
     recording->directory = node_get_store(node)->directory;
     return 0;

@@ -221,7 +221,7 @@ static bool poll_later(struct api_call *call, uint64_t timeout_ms, void (*poll)(
     if (call->join_until_ms == 0)
         call->join_until_ms = node_now_ms() + timeout_ms;
     if (node_now_ms() >= call->join_until_ms || api_is_stopping(call->api) ||
-        node_exclusion_is_revoked(api_node(call->api)))
+        node_exclusion_reason(api_node(call->api)) != NULL)
         return false;
     api_call_later(call, JOIN_POLL_MS, poll);
     return true;

@@ -375,9 +375,9 @@ int doctor_survey_new(struct node *node, struct doctor_survey **ret_survey)
     doctor_service_listen(survey->service, &survey->listener);
     randombytes_buf(&survey->next_number, sizeof survey->next_number);
 
-    /* No peer would respond to a revoked node. */
+    /* No peer would respond to an excluded node. */
     doctor_choice_make(node, &survey->network);
-    if (node_exclusion_is_revoked(node))
+    if (node_exclusion_reason(node) != NULL)
         survey->network.peers_n = 0;
 
     doctor_service_test_disk(survey->service);

@@ -145,7 +145,7 @@ static int judge_readiness(struct cli *cli, const struct background_wait *wait, 
                         (int)wait->pid, log);
     if (cli_value_bool(info, "revoked"))
         return cli_fail(CLI_DENIED,
-                        "the cluster has revoked this token or credential; run `remora invite` on one of "
+                        "this token or credential was revoked or has expired; run `remora invite` on one of "
                         "its machines for a new one");
     if (wait->must_join && !is_in_cluster(cli, wait, info))
         return explain_no_cluster(cli, wait, info);

@@ -44,8 +44,13 @@ static void find_problems(struct background_summary *summary)
     struct background_topic *problems = &summary->problems;
     const char *waiting = cli_value_label(summary->cluster, "waiting");
 
-    if (cli_value_bool(summary->info, "revoked"))
-        background_summary_add(problems, "this node's credential was revoked; join again with a new token");
+    /* To an excluded node all others seem to be down, so its further problems would mislead. */
+    if (cli_value_has(summary->info, "exclusion")) {
+        background_summary_add(problems, "%s; join again with a new token",
+                               cli_value_label(summary->info, "exclusion"));
+        return;
+    }
+
     if (waiting[0] != '\0')
         background_summary_add(problems, "%s", waiting);
     if (cli_value_has(summary->cluster, "write_problem"))

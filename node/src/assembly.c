@@ -123,6 +123,7 @@ static bool next_serving_mount(void *node, size_t *cursor, struct followers_moun
                                               .path = mount.path,
                                               .problem = mount.follow_problem,
                                               .is_warming = mount.is_warming,
+                                              .lacks_data = mount.lacks_data,
                                               .is_fixed = mount.options->follow == NODE_MOUNT_FOLLOW_OFF};
         if (volume != NULL && strcmp(mount.follow_state, "current") == 0)
             ret_mount->applied = &replica_volume_state(volume)->applied;

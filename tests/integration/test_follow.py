@@ -185,6 +185,34 @@ class Warming(Following):
         self.assertLess(self.received(), 5 * MIB)
         wait_for("the problem to be cleared", lambda: self.listed(top)["follow_problem"] == "")
 
+    def test_a_wait_counts_a_new_mount_once_it_has_its_first_version(self):
+        self.begin("--download-limit", "8M")
+        weights = random.randbytes(8 * MIB)
+        self.publish("weights", weights)
+        self.voter.cli("tag", self.v, "production")
+        top = self.mount("--follow=warm", volume=f"{self.v}@production")
+
+        self.publish("config", b"{}")
+        self.voter.cli("tag", self.v, "production", "--force", "--min-mounts", "1")
+
+        with paused(self.voter):
+            self.assertTrue(read(f"{top}/weights") == weights)
+
+    def test_a_mount_whose_first_version_does_not_fit_follows_but_is_not_counted(self):
+        self.begin("--cache-size", "16M")
+        self.publish("weights", random.randbytes(24 * MIB))
+        self.voter.cli("tag", self.v, "production")
+        top = self.mount("--follow=warm", volume=f"{self.v}@production")
+        self.await_state(top, "stalled")
+        deploy = "tag", self.v, "production", "--force", "--min-mounts", "1"
+
+        self.publish("config", b"{}")
+        self.assertIn(b"do not fit", self.voter.cli(*deploy, check=1).stderr)
+        self.expect(top, "config", b"{}")
+
+        self.publish("weights", b"distilled")
+        self.voter.cli(*deploy)
+
     def test_files_that_cannot_be_fetched_stall_it(self):
         self.begin(alone=True)
         top = self.mount("--follow=warm", "--ro")

@@ -58,7 +58,8 @@ struct followers_mount {
     const char *path;
     const char *problem; /* why it is stalled, or "" */
     bool is_warming;
-    bool is_fixed; /* It does not follow. */
+    bool lacks_data; /* It has not yet fetched the version that it shows. */
+    bool is_fixed;   /* It does not follow. */
     /* The replica's vector if the mount is current, or NULL. The view's vector can lack commits that change no file. */
     const struct replica_vector *applied;
 };

@@ -74,7 +74,7 @@ static enum followers_state state_of(const struct followers_mount *mount,
                                      const struct replica_view_options *view,
                                      const struct followers_question *question)
 {
-    if (has_switched(mount, view, question))
+    if (has_switched(mount, view, question) && !mount->lacks_data)
         return FOLLOWERS_SWITCHED;
     if (view->flags & REPLICA_VIEW_HELD)
         return FOLLOWERS_HELD;

@@ -68,7 +68,7 @@ struct mount_cache {
 
 /* The state of follow.c. Loop only. */
 struct mount_follow {
-    enum { FOLLOW_IDLE, FOLLOW_WARMING, FOLLOW_RELOADING } phase;
+    enum { FOLLOW_IDLE, FOLLOW_WARMING, FOLLOW_RELOADING, FOLLOW_FILLING } phase;
     uint64_t request;              /* the token of the subscription; 0: there is none */
     struct gossip_snapshot target; /* of the warming */
     struct mount_warming *warming;
@@ -80,6 +80,13 @@ struct mount_follow {
         failed_tree;   /* that the mount's tag named in this round, and in the last that failed */
     bool is_held;      /* It waits for the view to be released. */
     char problem[512]; /* why the last round failed, or "" */
+    struct {
+        bool has_ended; /* All files of the snapshot `seq` have been fetched. */
+        uint64_t seq;
+        bool is_carried; /* The reload in progress leads from that snapshot to one that has been warmed. */
+        uint64_t next_ms, retry_ms;
+        char problem[512];
+    } fill;
 };
 
 /* The state of a shared mount (shared.h). All but the first seven fields are for the loop only. */

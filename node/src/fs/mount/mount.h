@@ -115,7 +115,8 @@ struct node_mount_info {
     struct replica_id view, volume;
     const struct node_mount_options *options; /* borrowed until the next step */
     uint64_t closed_ms;                       /* how long closed files have waited for an explicit commit */
-    bool is_warming;          /* It fetches the files of a newer version, which has not stalled it before. */
+    bool is_warming;          /* It fetches the files of a version that has not stalled it before. */
+    bool lacks_data;          /* It follows with `warm`, and has not yet fetched the version that it shows. */
     const char *follow_state; /* as docs/reference/api.md lists them; "" unless it follows */
     const char *follow_problem; /* why it is stalled, or ""; borrowed until the next step */
     size_t outdated_files;      /* that are open in a version which a reload has replaced */

@@ -5,6 +5,7 @@
 #include "platform/process/log.h"
 #include "replica/bookkeeping.h"
 #include "replica/error.h"
+#include "replica/number.h"
 #include "replica/origin_shown.h"
 #include "replica/volume.h"
 
@@ -69,6 +70,28 @@ void mount_follow_wake(struct node_mount *mount)
         wake_at(mount->mounts, 0);
 }
 
+/* Warming only fetches differences, so a mount with `warm` has to fill its first version, and any that it was moved to. */
+static bool lacks_data(const struct node_mount *mount)
+{
+    return mount->options.follow == NODE_MOUNT_FOLLOW_WARM &&
+           !(mount->follow.fill.has_ended && mount->follow.fill.seq == mount->snapshot);
+}
+
+static void note_filled(struct node_mount *mount)
+{
+    struct mount_follow *follow = &mount->follow;
+
+    follow->fill.has_ended = true;
+    follow->fill.seq = mount->snapshot;
+    follow->fill.retry_ms = 0;
+    follow->fill.problem[0] = '\0';
+}
+
+static uint64_t next_delay_ms(uint64_t last_ms)
+{
+    return last_ms == 0 ? RETRY_MS : replica_min(2 * last_ms, RETRY_MS_MAX);
+}
+
 /* The end of a round */
 
 static void stall(struct node_mount *mount, const char *reason)
@@ -77,9 +100,7 @@ static void stall(struct node_mount *mount, const char *reason)
     follow->phase = FOLLOW_IDLE;
     follow->failed_ms = node_now_ms();
     follow->failed_tree = follow->tree;
-    follow->retry_ms = follow->retry_ms == 0                 ? RETRY_MS
-                       : 2 * follow->retry_ms < RETRY_MS_MAX ? 2 * follow->retry_ms
-                                                             : RETRY_MS_MAX;
+    follow->retry_ms = next_delay_ms(follow->retry_ms);
     follow->next_ms = follow->failed_ms + follow->retry_ms;
     if (strncmp(follow->problem, reason, sizeof follow->problem - 1) != 0) {
         snprintf(follow->problem, sizeof follow->problem, "%s", reason);
@@ -116,6 +137,9 @@ static void on_reloaded(void *context, int code, const uint8_t *result, size_t n
         return;
     }
     node_mounts_reloaded(mount->mounts, &mount->origin.view, result, n);
+    follow->fill.problem[0] = '\0'; /* It was that of the last version. */
+    if (follow->fill.is_carried)
+        note_filled(mount);
     recover(mount);
     follow->next_ms = now_ms + (took_ms < REST_MS_MAX ? took_ms : REST_MS_MAX);
     follow->grow_ms = mount->snapshot == follow->from_seq ? now_ms + RETRY_MS : 0;
@@ -129,6 +153,7 @@ static void reload(struct node_mount *mount, const struct gossip_snapshot *targe
     mount->follow.phase = FOLLOW_RELOADING;
     mount->follow.began_ms = node_now_ms();
     mount->follow.from_seq = mount->snapshot;
+    mount->follow.fill.is_carried = mount->follow.warming != NULL && !lacks_data(mount);
     if (mount_reload_local(mount, target, on_reloaded) != 0)
         stall(mount, replica_error_text(REPLICA_E_NOMEM));
 }
@@ -248,6 +273,55 @@ static void begin_round(struct node_mount *mount, const struct replica_volume *v
         await_next_layer(mount);
 }
 
+/* Filling */
+
+/* A failure does not stop the rounds. The next version may be smaller, or may lack the file that cannot be fetched. */
+static void on_filled(struct node_mount *mount, int code, const char *reason)
+{
+    struct mount_follow *follow = &mount->follow;
+
+    if (code != 0) {
+        follow->fill.retry_ms = next_delay_ms(follow->fill.retry_ms);
+        follow->fill.next_ms = node_now_ms() + follow->fill.retry_ms;
+        snprintf(follow->fill.problem, sizeof follow->fill.problem, "%s", reason);
+    } else if (mount->snapshot == follow->from_seq) { /* Otherwise `remora reload` has moved the mount. */
+        note_filled(mount);
+    }
+
+    follow->phase = FOLLOW_IDLE;
+    mount_follow_warm_end(mount);
+}
+
+static void fetch_all(struct node_mount *mount)
+{
+    mount->follow.phase = FOLLOW_FILLING;
+    mount->follow.from_seq = mount->snapshot;
+    if (mount_follow_warm_fill(mount, on_filled) != 0)
+        on_filled(mount, REPLICA_E_NOMEM, replica_error_text(REPLICA_E_NOMEM));
+}
+
+static void on_layer_to_fill(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    if (final && resume_round(context, code, result, n))
+        fetch_all(context);
+}
+
+static void begin_filling(struct node_mount *mount)
+{
+    if (mount_partial_view(mount) == NULL)
+        fetch_all(mount);
+    else
+        await_layer(mount, (struct gossip_peer_request){.kind = GOSSIP_PEER_NAMES, .needs_whole = true},
+                    on_layer_to_fill);
+}
+
+/* What has arrived stays, so the next attempt continues there. */
+static void interrupt_filling(struct node_mount *mount)
+{
+    mount->follow.phase = FOLLOW_IDLE;
+    mount_follow_warm_end(mount);
+}
+
 /* The subscription */
 
 /* After a final answer, the next tick subscribes again. Digests deliver the commits until then. */
@@ -275,15 +349,28 @@ static void advance(struct node_mount *mount, uint64_t now_ms)
     if (follow->request == 0)
         follow->request = node_request(mount->node, &request, on_news, mount);
     follow->is_held = is_held(mount);
+
+    /* A switch must not wait for the files that the new version may not have any more. */
+    if (follow->phase == FOLLOW_FILLING && volume != NULL && !follow->is_held && is_behind(mount, volume))
+        interrupt_filling(mount);
     if (follow->phase != FOLLOW_IDLE || volume == NULL || follow->is_held || mount_partial_is_ahead(mount) ||
         is_ahead_of_map(mount, volume))
         return;
-    if (!is_behind(mount, volume) && (now_ms < follow->grow_ms || !mount_grow_is_due(mount)))
+
+    const bool needs_round =
+        is_behind(mount, volume) || (now_ms >= follow->grow_ms && mount_grow_is_due(mount));
+    const bool needs_filling = lacks_data(mount) && now_ms >= follow->fill.next_ms;
+    if (!needs_round)
         recover(mount);
-    else if (now_ms < follow->next_ms)
+    if (!needs_round && !needs_filling)
+        return;
+
+    if (now_ms < follow->next_ms)
         wake_at(mount->mounts, follow->next_ms);
-    else
+    else if (needs_round)
         begin_round(mount, volume);
+    else
+        begin_filling(mount);
 }
 
 void mount_follow_run(void *context)
@@ -302,22 +389,38 @@ void mount_follow_stop(struct node_mount *mount)
     if (mount->follow.request != 0)
         node_request_cancel(mount->node, mount->follow.request);
     mount->follow.request = 0;
-    if (mount->follow.phase == FOLLOW_WARMING)
+    if (mount->follow.phase == FOLLOW_WARMING || mount->follow.phase == FOLLOW_FILLING)
         mount->follow.phase = FOLLOW_IDLE;
     mount_follow_warm_end(mount);
+}
+
+static const char *name_state(const struct node_mount *mount, const char *problem)
+{
+    const struct replica_volume *volume = volume_of(mount);
+
+    if (mount->options.follow == NODE_MOUNT_FOLLOW_OFF)
+        return "";
+    if (is_held(mount))
+        return "held";
+    if (problem[0] != '\0')
+        return "stalled";
+    if (mount->follow.phase == FOLLOW_WARMING || lacks_data(mount))
+        return "warming";
+    return volume != NULL && is_behind(mount, volume) ? "reloading" : "current";
 }
 
 void mount_follow_describe(const struct node_mount *mount, struct node_mount_info *info)
 {
     const struct mount_follow *follow = &mount->follow;
-    const struct replica_volume *volume = volume_of(mount);
-    info->is_warming = follow->phase == FOLLOW_WARMING &&
-                       (follow->problem[0] == '\0' || !replica_id_equal(&follow->tree, &follow->failed_tree));
-    info->follow_problem = follow->problem;
-    info->follow_state = mount->options.follow == NODE_MOUNT_FOLLOW_OFF ? ""
-                         : is_held(mount)                               ? "held"
-                         : follow->problem[0] != '\0'                   ? "stalled"
-                         : follow->phase == FOLLOW_WARMING              ? "warming"
-                         : volume != NULL && is_behind(mount, volume)   ? "reloading"
-                                                                        : "current";
+
+    info->follow_problem = follow->problem[0] != '\0' ? follow->problem : follow->fill.problem;
+    info->follow_state = name_state(mount, info->follow_problem);
+    info->lacks_data = lacks_data(mount);
+
+    /* The problem of another tree says nothing about this round. */
+    if (follow->phase == FOLLOW_WARMING)
+        info->is_warming =
+            follow->problem[0] == '\0' || !replica_id_equal(&follow->tree, &follow->failed_tree);
+    else
+        info->is_warming = info->lacks_data && info->follow_problem[0] == '\0';
 }

@@ -8,6 +8,8 @@
  * and commits that arrive meanwhile share the next one. A round of warming keeps the target that it started with, so a steady
  * stream of commits cannot starve it.
  *
+ * With `warm`, a current mount that lacks files of its own version is FILLING. A commit interrupts that.
+ *
  * Loop only. */
 #ifndef NODE_MOUNT_FOLLOW_H
 #define NODE_MOUNT_FOLLOW_H
@@ -28,6 +30,8 @@ void mount_follow_describe(const struct node_mount *mount, struct node_mount_inf
  * mount_follow_warm_end. `done` is called once, never from within this call; its reason is borrowed. Errors: NOMEM. */
 typedef void (*mount_follow_warm_fn)(struct node_mount *mount, int code, const char *reason);
 int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_follow_warm_fn done);
+/* The same for all files of the snapshot that the mount shows. */
+int mount_follow_warm_fill(struct node_mount *mount, mount_follow_warm_fn done);
 /* May be called at any time, also from `done`, which is not called afterwards. */
 void mount_follow_warm_end(struct node_mount *mount);
 

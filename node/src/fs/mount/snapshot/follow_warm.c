@@ -31,8 +31,7 @@ struct mount_warming {
     struct replica_contents *contents;
     struct replica_view_picture *before, *after;
     bool is_searching;
-    bool
-        knows_before; /* Otherwise this node never got all names of that snapshot, and every file counts as new. */
+    bool uses_before;            /* Otherwise every file counts as new. */
     struct replica_path root;    /* of the comparison in progress */
     struct replica_buffer links; /* the paths of new symbolic links, NUL-terminated */
     size_t links_n;
@@ -212,7 +211,7 @@ static void run_search(struct node_job *job)
     if (rv == 0)
         rv = replica_view_reader_new(warming->after, &after);
     if (rv == 0)
-        rv = compare_readers(warming, warming->knows_before ? before : NULL, after,
+        rv = compare_readers(warming, warming->uses_before ? before : NULL, after,
                              (struct replica_path){"", 0});
     if (rv == 0)
         rv = search_links(warming, after);
@@ -227,7 +226,7 @@ static void fail_too_large(struct mount_warming *warming)
 {
     char advice[NODE_SPACE_TEXT], reason[NODE_SPACE_TEXT + 128];
     node_space_advise(warming->mount->node, false, advice, sizeof advice);
-    snprintf(reason, sizeof reason, "the new files do not fit on this node: %s", advice);
+    snprintf(reason, sizeof reason, "the files do not fit on this node: %s", advice);
     warming->done(warming->mount, REPLICA_E_NOSPACE, reason);
 }
 
@@ -255,7 +254,7 @@ static void on_fetched(void *context, const struct node_fetch_result *result)
         fail_too_large(warming);
     } else {
         node_request_reason(result->code, result->reason, result->reason_n, cause, sizeof cause);
-        snprintf(reason, sizeof reason, "the new file /%.*s cannot be fetched: %s",
+        snprintf(reason, sizeof reason, "the file /%.*s cannot be fetched: %s",
                  result->path.size < 200 ? (int)result->path.size : 200, result->path.text, cause);
         warming->done(warming->mount, result->code, reason);
     }
@@ -284,7 +283,7 @@ static void on_searched(struct node_job *job)
     if (warming->mount == NULL)
         free_warming(warming);
     else if (warming->code == REPLICA_E_TOOBIG)
-        warming->done(warming->mount, warming->code, "there are more than a million new files to fetch");
+        warming->done(warming->mount, warming->code, "there are more than a million files to fetch");
     else if (warming->code != 0)
         warming->done(warming->mount, warming->code, replica_error_text(warming->code));
     else if (warming->missing_bytes > node_space_measure(warming->mount->node).target)
@@ -301,7 +300,8 @@ static bool covers_nothing(void *context, const struct replica_id *commit, const
     return false;
 }
 
-int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_follow_warm_fn done)
+static int begin_warming(struct node_mount *mount, uint64_t target, bool is_filling,
+                         mount_follow_warm_fn done)
 {
     const struct replica_view *view = replica_view_find(mounts_views(mount->mounts), &mount->origin.view);
     struct mount_warming *warming = view == NULL ? NULL : calloc(1, sizeof *warming);
@@ -313,16 +313,27 @@ int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_fol
         free_warming(warming);
         return REPLICA_E_NOMEM;
     }
-    replica_view_picture_advance(warming->after, target, covers_nothing, NULL);
+    if (!is_filling)
+        replica_view_picture_advance(warming->after, target, covers_nothing, NULL);
     warming->job = (struct node_job){.run = run_search, .done = on_searched};
     warming->mount = mount;
     warming->done = done;
     warming->contents = node_get_contents(mount->node);
-    warming->knows_before = gossip_partial_has_names(node_get_peer(mount->node), view);
+    warming->uses_before = !is_filling && gossip_partial_has_names(node_get_peer(mount->node), view);
     warming->is_searching = true;
     mount->follow.warming = warming;
     node_workers_submit(node_get_workers(mount->node), &warming->job);
     return 0;
+}
+
+int mount_follow_warm_begin(struct node_mount *mount, uint64_t target, mount_follow_warm_fn done)
+{
+    return begin_warming(mount, target, false, done);
+}
+
+int mount_follow_warm_fill(struct node_mount *mount, mount_follow_warm_fn done)
+{
+    return begin_warming(mount, mount->snapshot, true, done);
 }
 
 void mount_follow_warm_end(struct node_mount *mount)

@@ -1,20 +1,14 @@
 """What small files cost in a mount, in FUSE requests and in files of the store, and that the savings lose nothing."""
-import collections
 import contextlib
 import os
-import re
-import shutil
-import subprocess
 import unittest
 
-from file_calls import read, write
+from file_calls import write
+from fuse_requests import count_requests, counts_requests
 from mounting import FUSE, mounted
-from processes import threads_of
 from remora import Alone, wait_for
 
 FILES = 50
-OPCODES = {1: "lookup", 3: "getattr", 4: "setattr", 14: "open", 15: "read", 16: "write", 22: "getxattr", 25: "flush", 35: "create"}
-ASYNCHRONOUS = {2, 18, 42}  # FORGET, RELEASE, BATCH_FORGET
 
 
 def text(i):
@@ -30,28 +24,6 @@ def alone():
             yield node, top
 
 
-@contextlib.contextmanager
-def count_requests(node):
-    """Yields a counter, which afterwards holds the requests that programs have waited for."""
-    counts, trace = collections.Counter(), os.path.join(node.directory, "trace")
-    command = ["strace", "-f", "-qq", "-xx", "-s8", "-e", "trace=read,readv", "-P", "/dev/fuse", "-o", trace]
-
-    def is_traced():
-        """The watcher is traced, and so are the threads that it starts. None is left from before."""
-        tasks = {name: task for task, name in threads_of(node.process.pid)}
-        return b"mount\n" not in tasks and b"TracerPid:\t0\n" not in read(tasks[b"mount-watcher\n"] + "/status")
-
-    with subprocess.Popen([*command, f"-p{node.process.pid}"]) as strace:
-        try:
-            wait_for("strace to attach", is_traced)
-            yield counts
-        finally:
-            strace.terminate()
-    opcodes = [int(byte, 16) for byte in re.findall(rb'(?m)^[^"]*"(?:\\x..){4}\\x(..)', read(trace))]
-    os.unlink(trace)
-    counts.update(OPCODES.get(opcode, opcode) for opcode in opcodes if opcode not in ASYNCHRONOUS)
-
-
 def create_files(top):
     for i in range(FILES):
         fd = os.open(f"{top}/{i}", os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
@@ -60,7 +32,7 @@ def create_files(top):
         os.close(fd)
 
 
-@unittest.skipUnless(FUSE and os.geteuid() == 0 and shutil.which("strace"), "needs FUSE, root and strace")
+@counts_requests
 class Requests(unittest.TestCase):
     def assert_per_file(self, counts, **bounds):
         """The margin is for pages and names that the kernel evicts."""

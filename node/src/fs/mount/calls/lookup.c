@@ -119,6 +119,28 @@ bool mount_lookup_is_outdated(struct node_mount *mount, struct mount_inode *pare
     return rv != 0;
 }
 
+bool mount_lookup_has_come(struct node_mount *mount, struct mount_inode *parent, const char *name,
+                           bool is_ahead)
+{
+    struct mount_reader at;
+    struct mount_found found;
+
+    const int rv = look_up(mount, parent, name, is_ahead, NULL, &at, &found);
+    return rv != REPLICA_E_NOTFOUND && rv != REPLICA_E_NOTDIR && rv != REPLICA_E_CANCELLED;
+}
+
+/* An entry without an inode tells the kernel that the name is missing, and for how long it may remember that. */
+static void reply_missing(fuse_req_t req, const struct mount_inode *parent, const char *name, uint64_t term)
+{
+    const struct fuse_entry_param entry = {
+        .entry_timeout = mount_cache_missing_s(fuse_req_userdata(req), term, parent, name)};
+
+    if (entry.entry_timeout > 0)
+        fuse_reply_entry(req, &entry);
+    else
+        fuse_reply_err(req, ENOENT);
+}
+
 static void defer_lookup(fuse_req_t req, fuse_ino_t parent, const char *name, bool is_release)
 {
     struct mount_partial_request request = {.directory = parent, .is_release = is_release};
@@ -158,6 +180,8 @@ void mount_lookup_reply(fuse_req_t req, fuse_ino_t parent_number, const char *na
     else if (error == ENOENT && opens_release && parent_number == MOUNT_ROOT &&
              mount_versions_is_name(mount, name))
         defer_lookup(req, parent_number, name, true);
+    else if (error == ENOENT)
+        reply_missing(req, parent, name, term);
     else if (error != 0)
         fuse_reply_err(req, error);
     else if (fuse_reply_entry(req, &entry) != 0) /* interrupted: it will not be forgotten */

@@ -42,6 +42,7 @@ void mount_inodes_close(struct mount_inodes *inodes)
             free_inode(inodes, gone);
         }
     }
+    inodes_missing_close(inodes);
     mount_journal_close(&inodes->journal);
     inodes_memory_close(&inodes->memory);
     free(inodes->names);

@@ -28,6 +28,7 @@
 #include "replica/list.h"
 #include "replica/map.h"
 #include "replica/save.h"
+#include "replica/table.h"
 
 #include <pthread.h>
 
@@ -238,6 +239,11 @@ struct mount_inodes {
     uint64_t move;         /* While a reload moves the view: the last picture before that. Otherwise 0. */
     bool records_outdated; /* inodes_cached.c */
     struct replica_buffer outdated;
+    struct {
+        struct replica_table table;
+        struct replica_list by_age;     /* oldest first */
+    } missing;                          /* inodes_missing.h */
+    _Atomic uint64_t moved_directories; /* counts their renames */
     /* Inodes with times that exist only here. Each has one user more, until a newer one takes its place. */
     struct mount_inode *retained[MOUNT_RETAINED_MAX];
     size_t retained_next;
@@ -345,7 +351,7 @@ void mount_inodes_lineage_leave(struct mount_inodes *inodes, struct mount_inode 
 
 /* What the kernel may have cached (inodes_cached.c). Lists of numbers are arrays of uint64_t in a buffer. */
 
-/* Appends the numbers of the known inodes along a path, from the root to the path itself. */
+/* Appends the numbers of the known inodes along a path, from the root to the path itself, and of its missing names. */
 void mount_inodes_cached_path(struct mount_inodes *inodes, struct replica_path path,
                               struct replica_buffer *numbers);
 /* Appends those of a link object (mount_found.object). */

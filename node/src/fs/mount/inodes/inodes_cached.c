@@ -25,8 +25,10 @@ void mount_inodes_cached_path(struct mount_inodes *inodes, struct replica_path p
     for (struct replica_path text; inode != NULL;) {
         const struct mount_name *name = NULL;
         add_number(inode, numbers);
-        if (replica_path_shift(&path, &text))
+        if (replica_path_shift(&path, &text)) {
             name = inodes_tables_find_name(inodes, inode, text.text, text.size);
+            inodes_missing_list_one(inodes, inode, text, numbers);
+        }
         inode = name == NULL ? NULL : name->inode;
     }
     pthread_mutex_unlock(&inodes->lock);
@@ -61,6 +63,7 @@ void mount_inodes_cached_all(struct mount_inodes *inodes, struct replica_buffer 
 {
     pthread_mutex_lock(&inodes->lock);
     add_number(&inodes->root, numbers);
+    inodes_missing_list_all(inodes, numbers);
     for (size_t i = 0; i < inodes->buckets; i++) {
         inodes_tables_prefetch(inodes, i);
         for (const struct mount_inode *inode = inodes->numbers[i]; inode != NULL; inode = inode->next)

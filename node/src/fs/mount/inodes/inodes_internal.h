@@ -7,7 +7,8 @@
  *   inodes_ctime.c   change times
  *   inodes_lineage.c which versions of a file share their locks
  *   inodes_saved.c   saving and restoring them
- *   inodes_cached.c  what the kernel may have cached */
+ *   inodes_cached.c  what the kernel may have cached
+ *   inodes_missing.c the names that it may have cached as missing */
 #ifndef NODE_MOUNT_INODES_INTERNAL_H
 #define NODE_MOUNT_INODES_INTERNAL_H
 
@@ -53,6 +54,17 @@ bool inodes_bind_is_same(const struct mount_inode *inode, const struct mount_fou
 void inodes_cached_compare(struct mount_inode *inode, const struct mount_found *found);
 /* Drops a name without the kernel's knowledge. */
 void inodes_cached_drop(struct mount_inodes *inodes, struct mount_name *name);
+
+/* inodes_missing.c */
+/* These two append the numbers of records. */
+void inodes_missing_list_one(const struct mount_inodes *inodes, const struct mount_inode *parent,
+                             struct replica_path name, struct replica_buffer *numbers);
+void inodes_missing_list_all(const struct mount_inodes *inodes, struct replica_buffer *numbers);
+void inodes_missing_write_all(struct mount_inodes *inodes);
+/* from: a record_missing from its time on. Errors: CORRUPT, NOMEM. */
+int inodes_missing_restore(struct mount_inodes *inodes, const struct mount_inode *parent,
+                           struct mount_record *from);
+void inodes_missing_close(struct mount_inodes *inodes);
 
 /* inodes_lineage.c */
 /* A name of `old` leads to `new` from now on, without the kernel's doing. */

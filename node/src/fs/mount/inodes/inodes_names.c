@@ -148,6 +148,8 @@ int mount_inodes_names_move(struct mount_inodes *inodes, struct mount_inode *fro
         pthread_mutex_unlock(&inodes->lock);
         return 0;
     }
+    if (target == MOUNT_TARGET_EXCHANGED || (inode != NULL && inode->found.kind == REPLICA_KIND_DIRECTORY))
+        inodes->moved_directories++;
     if (inode != NULL) {
         inode->users++; /* kept while they have no name */
         mount_inodes_ctime_touch(inodes, inode);

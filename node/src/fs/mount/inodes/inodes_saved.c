@@ -135,6 +135,7 @@ void mount_inodes_saved_write_all(struct mount_inodes *inodes)
                 inodes_saved_name(inodes, name, true);
             }
         }
+    inodes_missing_write_all(inodes);
 }
 
 /* Restoring */
@@ -216,7 +217,7 @@ static int restore_lookups(struct mount_inodes *inodes, struct mount_record *fro
     inode->save.number = order.number;
     inode->save.locked_at = order.locked_at;
     inodes->saves_begun = replica_max(inodes->saves_begun, replica_max(order.number, order.locked_at));
-    return 0;
+    return from->size == 0 ? 0 : inodes_missing_restore(inodes, inode, from);
 }
 
 static int restore_name(struct mount_inodes *inodes, struct mount_record *from)

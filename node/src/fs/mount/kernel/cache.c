@@ -1,6 +1,8 @@
 /* Terms, and the invalidations that follow changes. A mount runs one invalidation at a time; changes that come meanwhile
  * share the next one. */
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/inodes/inodes_missing.h"
+#include "fs/mount/kernel/session.h"
 #include "fs/mount/shared/shared_dentries.h"
 
 #include "replica/array.h"
@@ -25,6 +27,11 @@ static bool is_current(const struct node_mount *mount, uint64_t term)
            term == mount_cache_term(mount);
 }
 
+static bool may_be_alias(const char *name)
+{
+    return strstr(name, ".remora-") != NULL;
+}
+
 double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct mount_inode *inode,
                           const char *name)
 {
@@ -35,7 +42,27 @@ double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct 
     is_cached = is_current(mount, term) && (is_timed || inode->uncached_replies == 0) &&
                 !mount_found_is_twin(&inode->found);
     pthread_mutex_unlock(&mount->inodes.lock);
-    return is_cached && strstr(name, ".remora-") == NULL ? valid_s : 0;
+    return is_cached && !may_be_alias(name) ? valid_s : 0;
+}
+
+double mount_cache_missing_s(struct node_mount *mount, uint64_t term, const struct mount_inode *parent,
+                             const char *name)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+
+    if (mount->options.shared || may_be_alias(name) || !mount_session_can_drop_missing_names())
+        return 0;
+
+    /* A change finds the record by its path. The versions of a tag come and go without a change (versions.h). */
+    if (mount_inodes_path(&mount->inodes, parent, name, text, &path) != 0 ||
+        (mount->options.version.kind == REPLICA_VIEW_TAG && path.text[0] == '@'))
+        return 0;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const bool is_cached = is_current(mount, term) && mount_inodes_missing_add(&mount->inodes, parent, name);
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return is_cached ? MOUNT_MISSING_VALID_S : 0;
 }
 
 /* Adds an inode number to a sorted set. False: there is no space for it. */

@@ -16,8 +16,9 @@
  *
  * A shared mount lets the kernel cache only pages (shared.h), unless it has a cache time (shared_dentries.h).
  *
- * Two things are never cached in any mount. Missing names: Linux 6.19 and some later releases cannot invalidate them. Aliases
- * (replica/map.h): they come and go with changes at other paths. So does the link count of a file with hard links. Its
+ * Missing names follow the same rules, with a table of their own (inodes_missing.h).
+ *
+ * Aliases (replica/map.h) are never cached, because they come and go with changes at other paths. So does the link count of a file with hard links. Its
  * attributes are therefore cached only while the file is uncommitted, and every change invalidates them. */
 #ifndef NODE_MOUNT_CACHE_H
 #define NODE_MOUNT_CACHE_H
@@ -32,6 +33,9 @@ uint64_t mount_cache_term(const struct node_mount *mount);
 double mount_cache_name_s(struct node_mount *mount, uint64_t term, const struct mount_inode *inode,
                           const char *name);
 double mount_cache_attributes_s(struct node_mount *mount, uint64_t term, struct mount_inode *inode);
+/* The same for a name that the directory does not have. */
+double mount_cache_missing_s(struct node_mount *mount, uint64_t term, const struct mount_inode *parent,
+                             const char *name);
 
 /* Loop only. The view is about to change without the kernel. Calls may overlap. */
 void mount_cache_begin_change(struct node_mount *mount);
@@ -43,7 +47,7 @@ void mount_cache_take_linked(struct node_mount *mount, struct replica_buffer *nu
 void mount_cache_end_change(struct node_mount *mount, const struct replica_buffer *numbers);
 
 /* invalidate.c. On a worker, compares inodes (copied; NULL: all) with the newest picture, or with mount->ahead. The kernel
- * drops the attributes of all of them, and the names that differ. Then `done` is called on the loop, never from within
+ * drops the attributes of all of them, and the names that differ or have come. Then `done` is called on the loop, never from within
  * this call. Errors: NOMEM, CANCELLED (the node is stopping); `done` is not called then. */
 int mount_invalidate(struct node_mount *mount, const struct replica_buffer *numbers, bool is_ahead,
                      void (*done)(void *context), void *context);

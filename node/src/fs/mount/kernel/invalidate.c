@@ -1,4 +1,5 @@
 /* One invalidation: a worker checks the known names of some inodes against a picture, and tells the kernel. */
+#include "fs/mount/inodes/inodes_missing.h"
 #include "fs/mount/kernel/cache.h"
 #include "fs/mount/kernel/notifier.h"
 #include "fs/mount/kernel/passthrough.h"
@@ -17,6 +18,7 @@ struct invalidation {
     struct node_mount *mount; /* kept */
     bool is_everything, is_ahead;
     struct replica_buffer numbers, names, notices;
+    struct replica_buffer arrivals; /* of struct mount_missing_entry: those for which there is a notice */
     void (*done)(void *context);
     void *context;
 };
@@ -105,6 +107,46 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     expire_names(invalidation, inode);
 }
 
+/* If the number belongs to a missing name that has come, the kernel must look the name up again. The notice locks the
+ * directory, so it waits for a reply that is still under way. */
+static void check_missing(struct invalidation *invalidation, uint64_t number)
+{
+    struct node_mount *mount = invalidation->mount;
+    struct mount_missing_entry missing;
+    if (!mount_inodes_missing_find(&mount->inodes, number, &missing))
+        return;
+
+    struct mount_inode *parent = mount_inodes_use(&mount->inodes, missing.name.parent);
+    if (parent == NULL)
+        return;
+    const bool has_come = mount_lookup_has_come(mount, parent, missing.name.text, invalidation->is_ahead);
+    mount_inodes_leave(&mount->inodes, parent);
+
+    /* If the record has ended meanwhile, a program has created the name through the kernel. */
+    if (!has_come || !mount_inodes_missing_find(&mount->inodes, number, &missing))
+        return;
+
+    /* A program may find the name before the notice arrives, and work in it. An expiry does not disturb that program. */
+    if (mount_session_can_expire_names(mount))
+        mount_notifier_add_expiry(&invalidation->notices, missing.name.parent, missing.name.text);
+    else
+        mount_notifier_add_name(&invalidation->notices, missing.name.parent, missing.name.text);
+    (void)replica_buffer_append(&invalidation->arrivals, &missing, sizeof missing);
+    send_if_full(invalidation);
+}
+
+/* A session that has been closed may not have sent the notices, so the next node needs the records. */
+static void end_missing(struct invalidation *invalidation)
+{
+    const struct mount_missing_entry *arrivals = (const void *)invalidation->arrivals.data;
+    struct node_mount *mount = invalidation->mount;
+
+    if (atomic_load(&mount->is_closed))
+        return;
+    for (size_t i = 0; i < invalidation->arrivals.size / sizeof *arrivals; i++)
+        mount_inodes_missing_note_drop(&mount->inodes, &arrivals[i]);
+}
+
 /* The table has replaced these names since the change, so check_inode has not met them. */
 static void add_replaced(struct invalidation *invalidation)
 {
@@ -138,8 +180,11 @@ static void run_invalidation(struct node_job *job)
     if (n > 1 && !invalidation->is_everything) /* The sort only serves to skip duplicates. */
         qsort(numbers, n, sizeof *numbers, compare_numbers);
     for (size_t i = 0; i < n && !atomic_load(&mount->is_closed); i++) {
-        struct mount_inode *inode =
-            i > 0 && numbers[i] == numbers[i - 1] ? NULL : mount_inodes_use(&mount->inodes, numbers[i]);
+        if (i > 0 && numbers[i] == numbers[i - 1])
+            continue;
+        check_missing(invalidation, numbers[i]);
+
+        struct mount_inode *inode = mount_inodes_use(&mount->inodes, numbers[i]);
         if (inode == NULL)
             continue;
         check_inode(invalidation, inode);
@@ -148,6 +193,7 @@ static void run_invalidation(struct node_job *job)
     if (!invalidation->is_ahead)
         add_replaced(invalidation);
     mount_session_notify(mount, &invalidation->notices);
+    end_missing(invalidation);
 }
 
 static void end_invalidation(struct node_job *job)
@@ -158,6 +204,7 @@ static void end_invalidation(struct node_job *job)
     replica_buffer_close(&invalidation->numbers);
     replica_buffer_close(&invalidation->names);
     replica_buffer_close(&invalidation->notices);
+    replica_buffer_close(&invalidation->arrivals);
     free(invalidation);
 }
 

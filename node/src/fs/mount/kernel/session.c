@@ -620,6 +620,16 @@ bool mount_session_drops_wait_for_writeback(void)
     return uname(&kernel) == 0 && strverscmp(kernel.release, "6.16") >= 0;
 }
 
+/* From Linux 6.19 on, fuse_reverse_inval_entry skipped negative dentries. Linux 7.2 has reverted that. */
+bool mount_session_can_drop_missing_names(void)
+{
+    struct utsname kernel;
+
+    if (uname(&kernel) != 0)
+        return false;
+    return strverscmp(kernel.release, "6.19") < 0 || strverscmp(kernel.release, "7.2") >= 0;
+}
+
 static enum mount_notifier_session state_of(void *context)
 {
     struct node_mount *mount = context;

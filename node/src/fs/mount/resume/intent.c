@@ -1,4 +1,5 @@
 #include "fs/mount/resume/intent.h"
+#include "fs/mount/inodes/inodes_missing.h"
 #include "fs/mount/resume/requests.h"
 #include "fs/mount/resume/state.h"
 
@@ -69,11 +70,13 @@ static void apply_intent(struct mount_inodes *inodes, const struct mount_intent 
     switch (record->kind) {
     case MOUNT_INTENT_REPLACE:
         mount_inodes_names_remove(inodes, parent, intent->name, record->argument != 0);
+        mount_inodes_missing_note_creation(inodes, parent, intent->name);
         touch_directory(inodes, parent);
         break;
     case MOUNT_INTENT_RENAME:
         (void)mount_inodes_names_move(inodes, parent, intent->name, target, intent->new_name,
                                       (enum mount_target)record->argument);
+        mount_inodes_missing_note_creation(inodes, target, intent->new_name);
         touch_directory(inodes, parent);
         touch_directory(inodes, target);
         break;
@@ -85,6 +88,7 @@ static void apply_intent(struct mount_inodes *inodes, const struct mount_intent 
         break;
     case MOUNT_INTENT_LINK:
         mount_inodes_names_link(inodes, inode, target, intent->new_name);
+        mount_inodes_missing_note_creation(inodes, target, intent->new_name);
         touch_directory(inodes, target);
         break;
     case MOUNT_INTENT_DRAFT:

@@ -17,7 +17,7 @@ enum mount_record_kind {
     RECORD_OPTIONS = 8,    /* as mount_options_encode */
     RECORD_CACHE_TIME = 9, /* uint32 milliseconds; only release 0.7 writes it */
     RECORD_INODE = 10,     /* record_inode */
-    RECORD_LOOKUPS = 11,   /* record_lookups, and perhaps record_save_order */
+    RECORD_LOOKUPS = 11,   /* record_lookups, and perhaps record_save_order; or record_missing, name */
     RECORD_NAME = 12,      /* record_name, name */
     RECORD_RELOAD = 13,    /* record_reload */
     RECORD_MOVE = 14,      /* record_move; only in the mount of a tag that has moved */
@@ -98,6 +98,14 @@ struct record_lookups {
 /* It follows a record_lookups if the file has been saved or locked (struct mount_inode_save). */
 struct record_save_order {
     uint64_t number, locked_at;
+};
+
+/* A name that the kernel may have cached as missing (inodes_missing.h). It extends a RECORD_LOOKUPS of its directory, because
+ * release 0.7 refuses a journal with a new kind of record. */
+struct record_missing {
+    struct record_lookups directory;
+    struct record_save_order unused;
+    int64_t granted_ns; /* 0: the kernel no longer has it. */
 };
 
 struct record_name {

@@ -45,6 +45,7 @@ struct mount_reload {
     struct gossip_snapshot target;
     struct replica_buffer numbers; /* of the inodes that the reload may change … */
     bool is_everything;            /* … or any */
+    uint64_t moved_directories;    /* mount_inodes.moved_directories when `numbers` was made */
 };
 
 static const struct replica_volume *volume_of(const struct node_mount *mount)
@@ -236,6 +237,10 @@ static void end_reload(struct mount_reload *reload, int code, const uint8_t *res
         mount_grow_show(mount, mount->snapshot);
     mount_grow_end(mount);
     mount_outdated_review(mount);
+
+    /* A renamed directory has taken its missing names to other paths, where the reload may have brought them. */
+    if (reload->moved_directories != mount->inodes.moved_directories)
+        reload->is_everything = true;
     mount_cache_begin_change(mount);
     mount_cache_end_change(mount, reload->is_everything ? NULL : &reload->numbers);
     answer_caller(reload, code, result, n, true);
@@ -342,6 +347,7 @@ static void prepare(struct mount_reload *reload)
         is_cut(mount) || mount_partial_is_ahead(mount) ? NULL : volume_of(mount);
     assert(reload->state == RELOAD_QUEUED);
     reload->state = RELOAD_PREPARING;
+    reload->moved_directories = mount->inodes.moved_directories;
     reload->is_everything =
         mount_partial_view(mount) != NULL; /* The log does not say what differs from a layer. */
     mount_cache_begin_change(mount);

@@ -57,6 +57,9 @@ int mount_lookup_locate(struct node_mount *mount, struct mount_inode *inode, str
  * Unless is_ahead, a name that now has a file with hard links is also bound to it, which passes its locks on. */
 bool mount_lookup_is_outdated(struct node_mount *mount, struct mount_inode *parent, const char *name,
                               bool is_ahead);
+/* Whether the newest picture, or mount->ahead, may show something under a name that was missing. */
+bool mount_lookup_has_come(struct node_mount *mount, struct mount_inode *parent, const char *name,
+                           bool is_ahead);
 /* Call this before binding what was found. If another node has renamed the file, its inode gives up the old name. */
 void mount_lookup_follow_rename(struct node_mount *mount, const struct mount_inode *parent, const char *name,
                                 const struct mount_found *found);

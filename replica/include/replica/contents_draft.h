@@ -67,6 +67,10 @@ int replica_draft_make_whole(struct replica_draft *draft);
 int replica_draft_fd(struct replica_draft *draft, int *ret_fd);
 /* The content on which it rests, directly or through other drafts. */
 bool replica_draft_base_content(struct replica_draft *draft, struct replica_content_id *ret_content);
+/* The drafts that lie between it and a content. */
+unsigned replica_draft_depth(struct replica_draft *draft);
+/* Whether a draft at rest has nothing but the first bytes of that content or draft, on which it rests. */
+bool replica_draft_is_prefix(struct replica_draft *draft, const struct replica_draft_base *of);
 /* Whether reading that chunk of the draft reads the same chunk of that content. */
 bool replica_draft_needs_base(struct replica_draft *draft, uint32_t chunk);
 /* The content that it became. */

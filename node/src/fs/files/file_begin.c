@@ -36,7 +36,9 @@ struct file_begin {
     struct replica_link link;
     struct replica_link among_all; /* of all */
     enum begin_state state;
-    struct file_version *base;
+    struct file_version *base;   /* what the file is now */
+    struct file_version *source; /* of a copy */
+    uint64_t offset, n;          /* likewise */
     struct replica_draft *draft; /* new, not the file's yet */
     uint64_t keep, generation;
     bool is_unlinked; /* The file had no name when its draft was to get one. */
@@ -72,6 +74,7 @@ static void free_begin(struct file_begin *begin)
     replica_list_remove(&begin->file->files->begins, &begin->among_all);
     drop_draft(begin);
     files_version_release(begin->base);
+    files_version_release(begin->source);
     node_files_release(&begin->file);
     free(begin);
 }
@@ -137,6 +140,8 @@ static int write_entry(const struct file_begin *begin, struct replica_view *view
     rv = replica_view_lookup(view, path, &version);
     if (rv == 0 && (version.entry.kind != REPLICA_KIND_FILE || !names(&version.entry.blob, begin->base)))
         rv = REPLICA_E_STALE;
+    if (rv == 0 && begin->source != NULL)
+        rv = file_quota_admit(begin->file, view, begin->offset + begin->n);
     if (rv == 0 && tracker != NULL && tracker->precede != NULL)
         rv = tracker->precede(tracker, view, path, log);
     if (rv == 0 && tracker != NULL && tracker->amend != NULL)
@@ -238,7 +243,9 @@ static int take_draft(struct file_begin *begin)
         replica_draft_close(&begin->draft); /* the view names it: its file stays */
     if (version == NULL)
         return REPLICA_E_NOMEM;
-    if (begin->base->source == FILE_DRAFT)
+    if (begin->source != NULL)
+        node_settle_note_write(file->files->node, replica_draft_number(begin->draft));
+    else if (begin->base->source == FILE_DRAFT)
         node_settle_note_successor(file->files->node, replica_draft_number(begin->base->draft),
                                    replica_draft_number(begin->draft));
     begin->draft = NULL;
@@ -289,6 +296,13 @@ static void run_make(struct node_job *job)
     begin->code = replica_draft_new(begin->file->files->contents, &base, &begin->draft);
 }
 
+static void run_share(struct node_job *job)
+{
+    struct file_begin *begin = (struct file_begin *)job;
+
+    begin->code = file_share_make(begin->base, begin->source, begin->offset, begin->n, &begin->draft);
+}
+
 static void on_space(struct replica_space_waiter *waiter, int code)
 {
     if (code == 0)
@@ -336,7 +350,7 @@ static void make_draft(struct file_begin *begin)
         return;
     }
     begin->state = BEGIN_MAKING;
-    begin->job = (struct node_job){.run = run_make, .done = made};
+    begin->job = (struct node_job){.run = begin->source != NULL ? run_share : run_make, .done = made};
     node_workers_submit(workers, &begin->job);
 }
 
@@ -365,6 +379,8 @@ static bool resumes(struct node_file *file, struct replica_view *view)
 
 static bool needs_new_draft(const struct file_begin *begin, const struct replica_view *view)
 {
+    if (begin->source != NULL)
+        return true;
     return begin->beginning->is_finished && view != NULL && replica_view_unfinished_keeps_finished(view);
 }
 
@@ -423,6 +439,12 @@ void node_file_begin(struct node_file_beginning *beginning)
         begin->file = beginning->file;
         node_files_keep(begin->file);
         begin->keep = beginning->keep;
+        if (beginning->source != NULL) {
+            begin->source = files_version(beginning->source);
+            begin->offset = beginning->offset;
+            begin->n = beginning->n;
+            begin->is_fetched = true; /* A copy overwrites all that it does not share. */
+        }
         begin->path_n = beginning->path.size;
         if (begin->path_n > 0)
             memcpy(begin->path, beginning->path.text, begin->path_n);

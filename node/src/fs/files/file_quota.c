@@ -167,6 +167,16 @@ int file_quota_decide(struct node_file *file)
                   false);
 }
 
+int file_quota_admit(struct node_file *file, struct replica_view *view, uint64_t size)
+{
+    struct node_file_times now;
+
+    node_files_look(file, &now);
+    if (size <= replica_quota_of_size(now.size))
+        return 0;
+    return decide(&file->files->quotas, view, size - replica_quota_of_size(now.size), true /* adds */);
+}
+
 int file_quota_check(struct node_files *files, struct replica_view *view, uint64_t growth)
 {
     return growth == 0 ? 0 : decide(&files->quotas, view, growth, false /* adds */);

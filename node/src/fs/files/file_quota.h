@@ -41,6 +41,9 @@ void file_quota_note_truncation(struct node_file *file);
  * CORRUPT, IO, NOMEM. */
 int file_quota_decide(struct node_file *file);
 
+/* Loop only, in the edit that gives the file a draft of that size. Errors: as file_quota_decide. */
+int file_quota_admit(struct node_file *file, struct replica_view *view, uint64_t size);
+
 /* Loop only. Checks whether edits that add so many bytes would be admitted now. Errors: as file_quota_decide. */
 int file_quota_check(struct node_files *files, struct replica_view *view, uint64_t growth);
 

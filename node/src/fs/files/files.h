@@ -205,6 +205,9 @@ struct node_file_beginning {
     struct node_file *file;   /* kept meanwhile */
     struct replica_path path; /* the file's name in the view, unless there is a tracker */
     struct node_file_tracker *tracker;
+    /* Not NULL: the range gets the bytes that this file has at the same offset, and must end beyond the first chunk. The new
+     * draft shares them. Errors also: REFUSED (the file would not be a prefix of the source, so the caller must copy). */
+    struct node_file *source;
     uint64_t keep;      /* bytes of what it is now that are wanted: 0 for O_TRUNC, else UINT64_MAX */
     uint64_t offset, n; /* the range that is about to change; for a truncation, the new size and 0 */
     bool appends;       /* The change comes from a descriptor with O_APPEND. */

@@ -13,6 +13,7 @@
  *   file_distant.c  connecting to distant voters ahead of a read
  *   file.c        changing drafts, and their end at a commit
  *   file_begin.c  giving a file a draft
+ *   file_share.c  drafts that share the bytes of another file
  *   file_base.c   fetching the parts of a file that a change needs
  *   file_backlog.c  hashing drafts while they are being written
  *   file_grow.c   open files that continue as a longer version
@@ -196,6 +197,11 @@ struct file_base_fetch {
 bool file_base_fetch(struct file_base_fetch *fetch, struct node_file_beginning *beginning,
                      void (*done)(void *context, int code), void *context);
 void file_base_cancel(struct file_base_fetch *fetch); /* done is not called any more */
+
+/* file_share.c; on a worker */
+/* Makes the draft that `target` would be with that range of `source`. Errors: REFUSED, those of replica_draft_new. */
+int file_share_make(struct file_version *target, struct file_version *source, uint64_t offset, uint64_t n,
+                    struct replica_draft **ret_draft);
 
 /* file_backlog.c; loop only */
 int file_backlog_start(struct node_files *files); /* Errors: NOMEM; call file_backlog_stop even then. */

@@ -165,7 +165,6 @@ bool draft_base_is_needed(struct replica_draft *draft,
  * draft has the chunk. */
 bool draft_base_source(struct replica_draft *draft, uint32_t chunk, struct replica_content_id *ret_content,
                        uint64_t *ret_keep);
-unsigned draft_base_depth(struct replica_draft *draft); /* drafts between it and a content */
 /* The draft reads unchanged chunks from the committed content that it became: the voters may delete its old base. */
 void draft_base_follow(struct replica_draft *draft, const struct replica_content_id *content);
 /* Lock held: whether a chunk is the base's, or one of a range is. */

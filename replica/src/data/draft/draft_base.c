@@ -169,14 +169,45 @@ bool replica_draft_needs_base(struct replica_draft *draft, uint32_t chunk)
     return draft_base_source(draft, chunk, &content, &keep);
 }
 
-unsigned draft_base_depth(struct replica_draft *draft)
+unsigned replica_draft_depth(struct replica_draft *draft)
 {
     unsigned depth = 0;
     pthread_rwlock_rdlock(&draft->lock);
     if (draft->base != NULL && draft->base->reader == NULL && draft->base->below != NULL)
-        depth = 1 + draft_base_depth(draft->base->below);
+        depth = 1 + replica_draft_depth(draft->base->below);
     pthread_rwlock_unlock(&draft->lock);
     return depth;
+}
+
+/* Lock held. */
+static bool rests_on(const struct draft_base *base, const struct replica_draft_base *on)
+{
+    struct replica_content_id content = on->content;
+
+    if (on->kind == REPLICA_DRAFT_DRAFT && base->below == on->draft)
+        return true;
+    if (on->kind == REPLICA_DRAFT_DRAFT && !replica_draft_became(on->draft, &content))
+        return false;
+    return base->reader != NULL &&
+           replica_content_id_equal(replica_contents_reader_id(base->reader), &content);
+}
+
+bool replica_draft_is_prefix(struct replica_draft *draft, const struct replica_draft_base *of)
+{
+    const struct draft_base *base = draft->base;
+    uint64_t size;
+    int64_t mtime_ns;
+    assert(of->kind == REPLICA_DRAFT_CONTENT || of->kind == REPLICA_DRAFT_DRAFT);
+
+    if (base == NULL || replica_draft_look(draft, &size, &mtime_ns) != 0)
+        return false;
+
+    pthread_rwlock_rdlock(&draft->lock);
+    bool is_prefix = size == base->keep && rests_on(base, of);
+    for (uint32_t chunk = 0; is_prefix && chunk < replica_merkle_chunks(size); chunk++)
+        is_prefix = draft_base_has(base, chunk);
+    pthread_rwlock_unlock(&draft->lock);
+    return is_prefix;
 }
 
 static int begin_over_draft(struct replica_draft *draft, const struct replica_draft *below)

@@ -45,7 +45,7 @@ static bool is_worth_deriving(const struct deriving *deriving)
     struct replica_content_id base;
     if (deriving->chunks < 2 || !replica_draft_base_content(deriving->draft, &base) ||
         replica_contents_state(deriving->contents, &base) >= REPLICA_CONTENTS_FILLED ||
-        draft_base_depth(deriving->draft) >= DEPTH_MAX || draft_derived_is_full(deriving->draft->files))
+        replica_draft_depth(deriving->draft) >= DEPTH_MAX || draft_derived_is_full(deriving->draft->files))
         return false;
     for (uint32_t chunk = 0; chunk < deriving->chunks; chunk++)
         if (origin_of(deriving, chunk, &base) != ORIGIN_DRAFT &&

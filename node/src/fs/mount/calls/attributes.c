@@ -9,6 +9,7 @@
 
 #include "platform/process/descriptors.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 #include "replica/timespec.h"
 
 #include <assert.h>
@@ -210,14 +211,22 @@ void mount_attributes_of_version(struct node_mount *mount, struct replica_path p
 }
 
 /* Not every hole is known here, and cp and tar look for holes only in a file that has fewer blocks than its size needs.
- * A file that may have any therefore lacks at least one block; lseek tells where they are. */
-static blkcnt_t count_blocks(const struct mount_found *found)
+ * A file that may have any therefore lacks at least one block; lseek tells where they are.
+ *
+ * But the cp of coreutils 9.1 does not use copy_file_range(2) for such a file. Where that call can share a file (copy.c), only
+ * the known holes count. */
+static blkcnt_t count_blocks(const struct node_mount *mount, const struct mount_found *found)
 {
     const uint64_t all = (found->size + BLOCK_SIZE - 1) / BLOCK_SIZE;
     const uint64_t data = (found->data_bytes + BLOCK_SIZE - 1) / BLOCK_SIZE;
     if (found->kind != REPLICA_KIND_FILE || found->size < HOLE_MIN)
         return (blkcnt_t)all;
-    return (blkcnt_t)(data < all ? data : all - 1);
+    if (data < all)
+        return (blkcnt_t)data;
+
+    const bool may_be_shared =
+        !mount->options.read_only && !mount->options.shared && found->size > REPLICA_CHUNK_SIZE;
+    return (blkcnt_t)(may_be_shared ? all : all - 1);
 }
 
 /* A mode that excludes other readers stays as it is, because ssh, Jupyter and PostgreSQL refuse to run with a wider one. */
@@ -268,7 +277,7 @@ void mount_attributes_stat(struct node_mount *mount, struct mount_inode *inode, 
         .st_gid = options->gid != NODE_MOUNT_OWNER_ANY ? options->gid : found.gid,
         .st_rdev = makedev(found.major, found.minor),
         .st_size = (off_t)found.size,
-        .st_blocks = count_blocks(&found),
+        .st_blocks = count_blocks(mount, &found),
         .st_mtim = replica_timespec_from_ns(found.mtime_ns),
         .st_atim = replica_timespec_from_ns(atime_ns != 0 ? atime_ns : found.mtime_ns),
         .st_ctim = replica_timespec_from_ns(ctime_ns),

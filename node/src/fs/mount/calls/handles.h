@@ -22,6 +22,7 @@ struct mount_opening {
     enum mount_access access;
     bool begins_save; /* It has created or truncated the file. */
     bool appends;
+    bool is_buffered; /* It is known to lack O_SYNC and O_DSYNC. The next node does not know that. */
 };
 
 static inline struct mount_opening mount_opening_of(fuse_req_t req, const struct fuse_file_info *info)
@@ -32,7 +33,8 @@ static inline struct mount_opening mount_opening_of(fuse_req_t req, const struct
     return (struct mount_opening){.thread = fuse_req_ctx(req)->pid,
                                   .access = writes_only ? MOUNT_ACCESS_WRITES_ONLY : MOUNT_ACCESS_READS,
                                   .begins_save = (info->flags & (O_CREAT | O_TRUNC)) != 0,
-                                  .appends = (info->flags & O_APPEND) != 0};
+                                  .appends = (info->flags & O_APPEND) != 0,
+                                  .is_buffered = (info->flags & O_DSYNC) == 0};
 }
 
 struct mount_handle {

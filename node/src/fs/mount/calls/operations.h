@@ -44,6 +44,12 @@ void mount_write_on_fallocate(fuse_req_t req, fuse_ino_t number, int mode, off_t
 void mount_write_on_fsync(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info);
 void mount_write_on_fsyncdir(fuse_req_t req, fuse_ino_t number, int data_only, struct fuse_file_info *info);
 
+/* copy.c */
+void mount_copy_on_copy_file_range(fuse_req_t req, fuse_ino_t source_number, off_t source_offset,
+                                   struct fuse_file_info *source_info, fuse_ino_t target_number,
+                                   off_t target_offset, struct fuse_file_info *target_info, size_t n,
+                                   int flags);
+
 /* lock_calls.c */
 void mount_lock_calls_on_setlk(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info,
                                struct flock *lock, int waits);

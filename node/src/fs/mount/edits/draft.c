@@ -266,6 +266,7 @@ static void ask(struct mount_change *change)
     struct node_file_beginning *beginning = &change->beginning;
     *beginning = (struct node_file_beginning){.file = change->file,
                                               .tracker = &change->tracker.base,
+                                              .source = change->source,
                                               .keep = change->keep,
                                               .offset = change->offset,
                                               .n = change->n,

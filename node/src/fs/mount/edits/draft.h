@@ -19,7 +19,8 @@ struct mount_change {
     uint64_t keep; /* of what the file is now (node_file_beginning) */
     uint64_t offset, n;
     int mode;
-    const char *data; /* of the request; copied if it has to wait */
+    const char *data;         /* of the request; copied if it has to wait */
+    struct node_file *source; /* of a copy (node_file_beginning) */
     struct stat status;
     int what;
     /* First the file loses its privileges (edit.h). If they cannot be taken, nothing is done: whoever hears of an

@@ -304,6 +304,7 @@ static const struct fuse_lowlevel_ops OPERATIONS = {
     .setlk = mount_lock_calls_on_setlk,
     .write = mount_write_on_write,
     .fallocate = mount_write_on_fallocate,
+    .copy_file_range = mount_copy_on_copy_file_range,
     .fsync = mount_write_on_fsync,
     .fsyncdir = mount_write_on_fsyncdir,
     .mkdir = mount_names_on_mkdir,

@@ -13,7 +13,7 @@ from file_calls import read
 from mountd import USER, Helper, as_user, install_programs, owned_directory
 from mounting import DEVICES, FUSE, mounted
 from processes import paused, status
-from remora import Cluster, Node, Threads, free_ports, scratch, wait_for
+from remora import READY_S, Cluster, Node, Threads, free_ports, scratch, wait_for
 
 MIB = 1 << 20
 
@@ -34,14 +34,14 @@ class ColdFiles(unittest.TestCase):
         self.voter.cli("volume", "create", "v")
         self.stack = stack
 
-    def mount(self, files):
+    def mount(self, files, *options):
         source = os.path.join(self.voter.directory, "source")
         os.mkdir(source)
         for name, data in files.items():
             with open(os.path.join(source, name), "wb") as file:
                 file.write(data)
         self.voter.cli("put", "v", ".", "/", cwd=source)
-        self.path = self.stack.enter_context(mounted(self.cache, "v"))
+        self.path = self.stack.enter_context(mounted(self.cache, "v", *options))
 
     def start(self, name, statement, handle=None, is_held=False):
         """Starts a program that runs `statement` on the open file `fd`. It calls libc, because Python hides EINTR.
@@ -56,7 +56,7 @@ signal.signal(signal.SIGINT, signal.SIG_DFL)
 if {handle and int(handle)}:
     signal.signal({handle and int(handle)}, lambda *_: None)
 path = {os.path.join(self.path, name)!r}
-fd = os.open(path, os.O_RDONLY if os.path.isdir(path) else os.O_RDWR)
+fd = os.open(path, os.O_RDONLY if os.path.isdir(path) or not os.access(path, os.W_OK) else os.O_RDWR)
 def direct():
     buffer = mmap.mmap(-1, 4096)
     check(libc.read(os.open(path, os.O_RDONLY | os.O_DIRECT), (ctypes.c_char * 4096).from_buffer(buffer), 4096))
@@ -109,6 +109,25 @@ sys.stdin.read()
             self.assertEqual(read(os.path.join(self.path, "cached")), cached)
             self.assertFalse(any(reader.done() for reader in readers))
         self.assertEqual([reader.result() for reader in readers], list(files.values()))
+
+    def test_a_read_only_mount_serves_a_direct_read_in_parallel_and_a_kill_ends_it(self):
+        data = os.urandom(4 * MIB)
+        self.mount({"killed": os.urandom(4 * MIB), "read": data}, "--read-only")
+        connection = f"/sys/fs/fuse/connections/{os.minor(os.stat(self.path).st_dev)}"
+        if not os.path.exists(connection):
+            subprocess.run(["mount", "-t", "fusectl", "none", os.path.dirname(connection)], check=True)
+            self.stack.callback(subprocess.run, ["umount", os.path.dirname(connection)])
+        statement = f"""buffer = mmap.mmap(-1, {len(data)})
+os.readv(os.open(path, os.O_RDONLY | os.O_DIRECT), [buffer])
+sys.stdout.buffer.write(buffer)"""
+        reader, killed = (self.start(name, statement, is_held=True) for name in ("read", "killed"))
+        with paused(self.voter):
+            for process in reader, killed:
+                process.stdin.close()
+            wait_for("a request for each MiB", lambda: int(read(f"{connection}/waiting")) >= 8)
+            killed.kill()
+            self.assertEqual(killed.wait(READY_S), -signal.SIGKILL)
+        self.assertTrue(reader.stdout.readall() == data)
 
     def test_a_fatal_signal_ends_every_wait_and_changes_nothing(self):
         statements = {"append": "os.lseek(fd, 0, os.SEEK_END); os.write(fd, b'x')", "write": "os.pwrite(fd, b'x', 5)",

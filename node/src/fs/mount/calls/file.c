@@ -479,8 +479,9 @@ static void read_later(fuse_req_t req, fuse_ino_t number, size_t size, uint64_t 
     }
     reading->req = req;
     reading->number = number;
-    reading->interrupt = (struct mount_interrupt){.is_due = false};
     reading->mount = fuse_req_userdata(req);
+    reading->interrupt = (struct mount_interrupt){
+        .is_unannounced = info->flags & O_DIRECT && mount_session_has_parallel_direct_reads(reading->mount)};
     mounts_keep(reading->mount);
     reading->later.reading =
         (struct node_file_reading){.file = inode->file,

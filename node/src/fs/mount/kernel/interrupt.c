@@ -7,7 +7,8 @@
  * than a save that a timer's signal has failed.
  *
  * Read-ahead, which serves most reads and page faults, is never interrupted: the program waits for the page and not
- * for the request, and a fatal signal ends that wait without the node. */
+ * for the request, and a fatal signal ends that wait without the node. A direct read that the kernel has sent in the background
+ * gets no interrupt either, but its program cannot be killed until the reply (fuse_direct_IO in fs/fuse/file.c). */
 #include "fs/mount/kernel/interrupt.h"
 
 #include "fs/mount/edits/closer.h"
@@ -29,21 +30,24 @@ bool mount_interrupt_sees_signals(fuse_req_t req)
 
 static enum mountd_signals find_signals(fuse_req_t req)
 {
-    if (!fuse_req_interrupted(req))
-        return MOUNTD_SIGNALS_HARMLESS;
     return mount_closer_find_signals(fuse_req_userdata(req), fuse_req_ctx(req)->pid);
 }
 
 bool mount_interrupt_poll(struct mount_interrupt *interrupt, fuse_req_t req)
 {
-    if (!interrupt->is_due)
+    /* A loader has hundreds of direct reads under way, and most of them end before their second poll. */
+    const bool may_have_signal =
+        interrupt->is_unannounced ? interrupt->was_polled : fuse_req_interrupted(req);
+    interrupt->was_polled = true;
+
+    if (!interrupt->is_due && may_have_signal)
         interrupt->is_due = find_signals(req) == MOUNTD_SIGNALS_FATAL;
     return interrupt->is_due;
 }
 
 bool mount_interrupt_may_be_stopping(fuse_req_t req)
 {
-    return find_signals(req) != MOUNTD_SIGNALS_HARMLESS;
+    return fuse_req_interrupted(req) && find_signals(req) != MOUNTD_SIGNALS_HARMLESS;
 }
 
 static void poll_wait(void *context)

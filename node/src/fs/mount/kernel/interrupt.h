@@ -7,8 +7,10 @@
 
 #include "fs/mount/inside.h"
 
-/* Starts zeroed. */
+/* Starts zeroed, except for is_unannounced. */
 struct mount_interrupt {
+    bool is_unannounced; /* The program waits for the request, but the kernel sends no interrupt for it. */
+    bool was_polled;
     bool is_due; /* mount_interrupt_poll has returned true. */
 };
 

@@ -228,6 +228,13 @@ static void want(struct fuse_conn_info *connection, unsigned capability, bool wa
         connection->want |= connection->capable & capability;
 }
 
+/* One flag covers reads and writes. After an asynchronous direct write the kernel would leave pages that it read meanwhile, with
+ * the old bytes. */
+bool mount_session_has_parallel_direct_reads(const struct node_mount *mount)
+{
+    return mount->options.read_only && !mount->options.shared;
+}
+
 static void op_init(void *userdata, struct fuse_conn_info *connection)
 {
     const struct node_mount *mount = userdata;
@@ -245,9 +252,7 @@ static void op_init(void *userdata, struct fuse_conn_info *connection)
     want(connection, FUSE_CAP_READDIRPLUS, !mount->options.shared);
     want(connection, FUSE_CAP_READDIRPLUS_AUTO, !mount->options.shared);
     want(connection, FUSE_CAP_ASYNC_READ, true);
-    /* After an asynchronous direct write the kernel would leave pages that it read meanwhile, with the old
-     * bytes. */
-    want(connection, FUSE_CAP_ASYNC_DIO, false);
+    want(connection, FUSE_CAP_ASYNC_DIO, mount_session_has_parallel_direct_reads(mount));
     want(connection, FUSE_CAP_ATOMIC_O_TRUNC, mount->options.shared); /* Otherwise a SETATTR follows. */
     want(connection, FUSE_CAP_POSIX_LOCKS,
          !mount->options.read_only || mount->options.shared); /* lock_calls.c */

@@ -40,6 +40,8 @@ bool mount_session_expire(struct node_mount *mount, uint64_t number);
 bool mount_session_can_expire_names(const struct node_mount *mount);
 /* Before Linux 6.16, the kernel writes back copies of pages, for which a drop of the pages does not wait. */
 bool mount_session_drops_wait_for_writeback(void);
+/* Whether the kernel sends the reads of a descriptor with O_DIRECT in the background, many at once. */
+bool mount_session_has_parallel_direct_reads(const struct node_mount *mount);
 /* Whether a notice reaches a name that the kernel has cached as missing. */
 bool mount_session_can_drop_missing_names(void);
 /* Sends notifications that may wait for a lock in the kernel (notifier.h), and clears `notices`. On a worker only. */

@@ -50,6 +50,14 @@ class Budget(unittest.TestCase):
         self.read(IMAGES[::8])
         self.assertLessEqual(self.count_fetched(), 1.5 * len(IMAGES[::8]) + FIRST_CREDIT)
 
+    def test_four_workers_that_each_read_every_eighth_file_bring_few_of_the_others(self) -> None:
+        self.publish(IMAGES)
+        share = len(IMAGES) // 4
+        workers = [IMAGES[first:first + share:8] for first in range(0, len(IMAGES), share)]
+        names = [name for turn in zip(*workers) for name in turn]
+        self.read(names)
+        self.assertLessEqual(self.count_fetched(), 1.5 * len(names) + FIRST_CREDIT)
+
     def test_a_long_shuffled_read_brings_the_rest(self) -> None:
         names = IMAGES[:200]
         self.publish(names)

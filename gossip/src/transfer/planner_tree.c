@@ -31,6 +31,7 @@
 #define WINDOW_MIN  ((uint64_t)512 << 10)
 #define WINDOW_MAX  ((uint64_t)64 << 20) /* at most 1,024 files, at the budget's lowest cost */
 #define QUEUEING_MS 25
+#define SCANS_MAX   64 /* More readers than this count as one in random order. */
 
 /* Results of visits that interrupt a walk. */
 enum { WALK_PAUSES = 1, WALK_ENDS };
@@ -43,6 +44,11 @@ struct tree {
     struct replica_buffer measured_to;
     bool is_measured;
     uint64_t files, bytes; /* as far as they are measured */
+
+    /* The fewest readers in order that could have made all misses: the latest path of each, descending. */
+    struct replica_buffer scans[SCANS_MAX];
+    size_t scans_n;
+    uint64_t misses_n;
 
     struct replica_buffer first, position; /* of the pass */
     bool has_wrapped;
@@ -86,10 +92,19 @@ static bool may_pass(const struct planner *planner, const struct tree *tree)
            planner_fits(planner->swarm, bytes);
 }
 
+/* Workers that each read in order at a place of their own jump back as often as a shuffled epoch does. But
+ * they need only a scan each, whereas n random misses need nearly 2 sqrt(n) scans (Aldous and Diaconis, "Longest
+ * increasing subsequences", 1999). The limit lies safely below that. */
+static bool is_scanned(const struct tree *tree)
+{
+    return tree->scans_n < SCANS_MAX && tree->scans_n * tree->scans_n < tree->misses_n * 3 / 2;
+}
+
 /* Until the tree is measured, only a denial is certain. */
 static bool is_read_whole(const struct tree *tree)
 {
-    return planner_random_reads_all(&tree->scope.sample, PLANNER_SMALL_FILES, tree->files);
+    return !is_scanned(tree) &&
+           planner_random_reads_all(&tree->scope.sample, PLANNER_SMALL_FILES, tree->files);
 }
 
 /* Walking */
@@ -378,6 +393,8 @@ static void close_tree(struct planner *planner, struct tree *tree)
     replica_buffer_close(&tree->measured_to);
     replica_buffer_close(&tree->first);
     replica_buffer_close(&tree->position);
+    for (size_t i = 0; i < tree->scans_n; i++)
+        replica_buffer_close(&tree->scans[i]);
     free(tree);
 }
 
@@ -542,6 +559,24 @@ static bool count_file_jump(const struct planner *planner, struct tree *tree,
     return false;
 }
 
+/* Patience sorting: the miss continues the nearest scan that is behind it, or else begins a new one. */
+static void continue_scan(struct tree *tree, struct replica_path path)
+{
+    struct replica_buffer *scan = tree->scans;
+
+    while (scan < tree->scans + tree->scans_n &&
+           replica_bytes_compare(scan->data, scan->size, path.text, path.size) > 0)
+        scan++;
+    if (scan == tree->scans + SCANS_MAX)
+        return;
+
+    if (scan == tree->scans + tree->scans_n)
+        tree->scans_n++;
+    tree->misses_n++;
+    replica_buffer_clear(scan);
+    (void)replica_buffer_append(scan, path.text, path.size);
+}
+
 /* A tree walks what its reader's view shows now, so it continues after a reload, or in another view. */
 static void follow_view(const struct planner *planner, struct tree *tree,
                         const struct gossip_planner_place *place)
@@ -583,6 +618,7 @@ void planner_tree_note_miss(struct planner *planner, const struct gossip_swarm_e
     if (!may_pass(planner, tree))
         return;
 
+    continue_scan(tree, miss->place->path);
     const bool goes_back = count_file_jump(planner, tree, miss);
     const bool is_epoch = tree->is_measured && is_read_whole(tree);
     gossip_budget_note_miss(swarm->budget, &miss->volume, &miss->content, is_epoch && goes_back);

@@ -289,7 +289,8 @@ static void segments_of_several_chunks_are_evicted_by_use(void **state)
     read_files(&f, 0, 1);
     assert_int_equal(fetch_file(&f, 1, false, false), 0);
     for (uint64_t at = 0; at < 3 * REPLICA_CHUNK_SIZE; at += REPLICA_CHUNK_SIZE / 4) {
-        const struct gossip_cache_read read = {f.contents[1], at, REPLICA_CHUNK_SIZE / 4, false};
+        const struct gossip_cache_read read = {
+            .content = f.contents[1], .offset = at, .n = REPLICA_CHUNK_SIZE / 4};
         gossip_cache_note_read(peer_of(&f), &read, world_time(f.world, CACHE).now_ms);
     }
     read_files(&f, 0, 1);

@@ -10,6 +10,9 @@ struct gossip_cache_read {
     /* The file was only opened, and the kernel may serve it from its page cache. This counts as a use of the data that
      * has been read before. */
     bool is_open;
+    bool is_miss; /* The program has waited for the data. */
+    /* Where the file was opened, if the read belongs into the trace of a start; otherwise zero. */
+    struct replica_id volume, view;
 };
 
 /* Since the start, and only for lack of space. */

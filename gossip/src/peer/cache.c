@@ -3,6 +3,7 @@
 #include "gossip/budget.h"
 #include "peer/peer.h"
 #include "transfer/planner.h"
+#include "transfer/traces.h"
 #include "volume/quorum/writer/quorum_writer.h"
 
 void gossip_cache_set_limit(struct gossip_peer *peer, uint64_t limit, uint64_t size)
@@ -47,6 +48,7 @@ void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_
     retention_usage_read(&peer->retention, read, now_ms);
     gossip_budget_note_read(gossip_budget_of(peer->swarm), read);
     planner_series_note_read(peer->swarm->planner, read, now_ms);
+    traces_note_read(peer->swarm->traces, read, now_ms);
 }
 
 bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct replica_content_id *content)

@@ -225,17 +225,6 @@ static uint64_t zone_of(void *context, const struct replica_id *store)
 
 /* Making and unmaking */
 
-static int request_for_module(void *context, const struct gossip_peer_request *request)
-{
-    struct gossip_peer *peer = context;
-    const struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST,
-                                            .time = peer->running.time,
-                                            .batch = peer->running.batch,
-                                            .synced = peer->running.synced,
-                                            .request = request};
-    return peer_request(peer, &event, peer->running.update);
-}
-
 static int prefetch_content(void *context, const struct replica_id *volume,
                             const struct replica_content_id *content, uint64_t token)
 {
@@ -245,13 +234,13 @@ static int prefetch_content(void *context, const struct replica_id *volume,
                                                 .content = *content,
                                                 .is_prefetch = true};
 
-    return request_for_module(context, &request);
+    return peer_request_for_module(context, &request);
 }
 
 static int cancel_prefetch(void *context, uint64_t token)
 {
-    return request_for_module(context,
-                              &(struct gossip_peer_request){.kind = GOSSIP_PEER_CANCEL, .token = token});
+    return peer_request_for_module(context,
+                                   &(struct gossip_peer_request){.kind = GOSSIP_PEER_CANCEL, .token = token});
 }
 
 static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_options *options)
@@ -272,7 +261,7 @@ static int make_bucket(struct gossip_peer *peer, const struct gossip_peer_option
                                          .retention = &peer->retention,
                                          .revocation = &peer->revocation,
                                          .principal = &peer->principal,
-                                         .request = request_for_module,
+                                         .request = peer_request_for_module,
                                          .request_context = peer};
     return bucket_new(&wiring, options->seed, &peer->bucket);
 }
@@ -291,7 +280,7 @@ static void make_locks(struct gossip_peer *peer, const struct gossip_peer_option
                                         .rpc = &peer->rpc,
                                         .table = &peer->table,
                                         .views = peer->views,
-                                        .request = request_for_module,
+                                        .request = peer_request_for_module,
                                         .set_fence = set_fence,
                                         .context = peer};
     lock_init(&peer->locks, options->seed);
@@ -415,6 +404,8 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
     peer->quorum.make_space_context = peer->quorum.saved.context = peer;
     rv = leaves_attach(
         &(struct gossip_leaves){.swarm = peer->swarm, .may_hold = may_hold_leaves, .seed = options->seed});
+    if (rv == 0)
+        rv = peer_traces_attach(peer, options->seed);
     if (rv == 0)
         rv = attached_volume_load(&peer->table);
     return rv != 0 ? rv : make_retention(peer, options);

@@ -58,6 +58,8 @@ struct gossip_peer {
 
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
                  struct gossip_update *update);
+/* Makes a module's request in the running step. context: the peer. */
+int peer_request_for_module(void *context, const struct gossip_peer_request *request);
 /* Starts a GOSSIP_PEER_FETCH at once, in the running step. context: the peer. */
 int peer_request_fetch(void *context, const struct gossip_peer_request *request);
 
@@ -77,6 +79,9 @@ bool peer_places_find(const struct gossip_peer *peer, const struct gossip_peer_r
 /* The `walk` and `view_bytes` of struct gossip_swarm_directory. */
 int peer_places_walk(void *context, const struct gossip_planner_walk *walk, size_t *reads);
 uint64_t peer_places_view_bytes(void *context, const struct replica_id *id);
+
+/* traces.c: gives the swarm its module traces. Errors: NOMEM. */
+int peer_traces_attach(struct gossip_peer *peer, uint64_t seed);
 
 /* anchors.c: tells membership which nodes this one depends on. */
 void peer_anchors_update(struct gossip_peer *peer, uint64_t now_ms);

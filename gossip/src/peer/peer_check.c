@@ -6,6 +6,7 @@
 #include "cluster/control/control.h"
 #include "cluster/member/member.h"
 #include "transfer/leaves.h"
+#include "transfer/traces.h"
 #include "volume/replication/activity.h"
 
 #include <assert.h>
@@ -44,6 +45,7 @@ void gossip_peer_check_invariants(const struct gossip_peer *peer)
     retention_check_invariants(&peer->retention);
     swarm_check_invariants(peer->swarm);
     leaves_check_invariants(peer->swarm->leaves);
+    traces_check_invariants(peer->swarm->traces);
     if (peer->running.failed == 0) /* A failure stops the module in the middle of its work. */
         bucket_check_invariants(peer->bucket);
     for (size_t i = 0; i < peer->table.n; i++) {

@@ -12,6 +12,7 @@
 #include "replica/view_partial.h"
 #include "retention/purge.h"
 #include "runtime/own_token.h"
+#include "transfer/traces.h"
 #include "volume/local/takeover.h"
 #include "volume/quorum/early/quorum_early.h"
 #include "volume/quorum/partial/quorum_partial.h"
@@ -172,7 +173,10 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
     struct gossip_planner_place place;
     char text[REPLICA_PATH_MAX + 1];
 
-    if (peer_places_find(peer, request, text, &place))
+    /* A replay knows what the program reads next, so the planner need not guess. */
+    if (traces_replay_foresees(peer->swarm->traces, &e.volume, &(struct trace_chunk){e.content, e.first}))
+        e.is_exact = true;
+    else if (peer_places_find(peer, request, text, &place))
         e.place = &place;
     if (!may_fetch(peer, request)) {
         gossip_update_answer(update, request->token, was_read ? 0 : REPLICA_E_ABSENT, NULL, false);
@@ -268,6 +272,8 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
     case GOSSIP_PEER_SHOW:
         return show_commit(peer, event, update);
     case GOSSIP_PEER_VIEW_CLOSE:
+        traces_record_flush(peer->swarm->traces, update);
+        return view_edits_add(&peer->edits, event->request, event->time, update);
     case GOSSIP_PEER_VIEW_EDIT:
         return view_edits_add(&peer->edits, event->request, event->time, update);
     case GOSSIP_PEER_COMMIT:
@@ -321,4 +327,15 @@ int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event
         return quorum_readiness_begin(&peer->readiness, event->request->token, event->time.now_ms, update);
     }
     return 0;
+}
+
+int peer_request_for_module(void *context, const struct gossip_peer_request *request)
+{
+    struct gossip_peer *peer = context;
+    const struct gossip_peer_event event = {.kind = GOSSIP_PEER_EVENT_REQUEST,
+                                            .time = peer->running.time,
+                                            .batch = peer->running.batch,
+                                            .synced = peer->running.synced,
+                                            .request = request};
+    return peer_request(peer, &event, peer->running.update);
 }

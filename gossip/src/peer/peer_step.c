@@ -19,6 +19,7 @@
 #include "runtime/forward.h"
 #include "transfer/planner.h"
 #include "transfer/swarm_trickle.h"
+#include "transfer/traces.h"
 #include "volume/quorum/admission/quorum_admission.h"
 #include "volume/replication/activity.h"
 #include "volume/replication/bundle.h"
@@ -439,6 +440,8 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (rv == 0)
         rv = to_swarm(peer, GOSSIP_SWARM_EVENT_TIMER, event, NULL, update);
     if (rv == 0)
+        rv = traces_tick(peer->swarm->traces, event->time.now_ms, update);
+    if (rv == 0)
         rv = planner_tree_advance(peer->swarm->planner, update);
     if (rv == 0)
         view_edits_step(&peer->edits, event->time, update);
@@ -534,6 +537,7 @@ static int leave(struct gossip_peer *peer, const struct gossip_peer_event *event
 {
     const int rv = retention_opened_leave(&peer->retention);
     retention_usage_save(&peer->retention, update);
+    traces_record_flush(peer->swarm->traces, update);
     return rv != 0 ? rv : to_member(peer, GOSSIP_MEMBER_EVENT_LEAVE, event, update);
 }
 
@@ -657,6 +661,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     lock_arbiter_take_answers(&peer->locks);
     bucket_call_take_answers(peer->bucket);
     planner_tree_take_answers(peer->swarm->planner, update);
+    traces_replay_take_answers(peer->swarm->traces, update);
     gossip_rpc_end_step(&peer->rpc);
     gossip_member_call_receivers(peer->member, event->time.now_ms, update);
     if (update->renew && !peer->ended) {
@@ -678,5 +683,6 @@ int gossip_peer_step_applied(struct gossip_peer *peer, struct gossip_update *upd
     retention_usage_trim_buffer(&peer->retention);
     const int rv = retention_orders_run(&peer->retention, update);
     planner_tree_take_answers(peer->swarm->planner, update);
+    traces_replay_take_answers(peer->swarm->traces, update);
     return rv == 0 && update->failed ? REPLICA_E_NOMEM : rv;
 }

@@ -277,8 +277,9 @@ void retention_usage_read(struct gossip_retention *retention, const struct gossi
 /* Uploads to storage nodes replicate a commit. If they were uses, every checkpoint would displace reused data. */
 void retention_usage_upload(struct gossip_retention *retention, const struct gossip_swarm_event *event)
 {
-    const struct gossip_cache_read read = {event->content, (uint64_t)event->piece.index * REPLICA_CHUNK_SIZE,
-                                           event->bytes, false};
+    const struct gossip_cache_read read = {.content = event->content,
+                                           .offset = (uint64_t)event->piece.index * REPLICA_CHUNK_SIZE,
+                                           .n = event->bytes};
     struct gossip_member_record receiver;
     if (event->code != 0 || event->piece.kind != REPLICA_PIECE_CHUNK || read.n == 0 ||
         read.offset + read.n > read.content.length || !retention_usage_is_caching(retention))

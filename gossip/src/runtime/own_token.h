@@ -13,6 +13,7 @@ enum own_token_owner {
     OWN_TOKEN_BUCKET = 2,
     OWN_TOKEN_PLANNER = 3,
     OWN_TOKEN_SWARM = 4,
+    OWN_TOKEN_TRACES = 5,
     OWN_TOKEN_LOCKS = 6
 };
 

@@ -3,6 +3,7 @@
 
 #include "replica/number.h"
 #include "transfer/swarm_budget.h"
+#include "transfer/traces.h"
 
 #include <assert.h>
 
@@ -80,6 +81,17 @@ static bool is_fallback(const struct gossip_leaves *leaves, const struct leaves_
     return file->is_shared || leaves_is_paused(leaves, &file->volume);
 }
 
+/* Whether the read's chunks are on their way already. */
+static bool is_being_replayed(const struct gossip_leaves *leaves, const struct gossip_leaves_read *read)
+{
+    struct trace_chunk chunk = {read->content, (uint32_t)(read->offset / REPLICA_CHUNK_SIZE)};
+
+    for (; chunk.index < replica_merkle_chunks(read->offset + read->n); chunk.index++)
+        if (!traces_replay_has_ordered(leaves->swarm->traces, &read->volume, &chunk))
+            return false;
+    return true;
+}
+
 enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves,
                                                     struct gossip_leaves_read *read, uint64_t now_ms)
 {
@@ -95,6 +107,8 @@ enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves
         return GOSSIP_LEAVES_CHUNKS;
     if (read->content.length > REPLICA_CONTENT_SIZE_MAX ||
         !leaves->may_hold(leaves->swarm->directory.context, &read->volume, &read->content))
+        return GOSSIP_LEAVES_CHUNKS;
+    if (is_being_replayed(leaves, read))
         return GOSSIP_LEAVES_CHUNKS;
 
     leaves->now_ms = now_ms;

@@ -8,6 +8,7 @@
 #include "transfer/planner.h"
 #include "transfer/swarm_budget.h"
 #include "transfer/swarm_buffer.h"
+#include "transfer/traces.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -61,6 +62,7 @@ void gossip_swarm_destroy(struct gossip_swarm **swarm)
     REPLICA_TABLE_EACH (struct swarm_fetch, fetch, &(*swarm)->fetches, node)
         swarm_fetch_destroy(*swarm, fetch);
     leaves_destroy(&(*swarm)->leaves);
+    traces_destroy(&(*swarm)->traces);
     swarm_recent_close(*swarm);
     planner_destroy(&(*swarm)->planner);
     swarm_budget_destroy(&(*swarm)->budget);

@@ -87,7 +87,7 @@ enum swarm_message {
     SWARM_WISH = 7, /* This and the next one follow SWARM_FEATURE_TURNS. */
     SWARM_TURN = 8,
     SWARM_WAIT = 9,  /* only in answer to a read-through request */
-    SWARM_BATCH = 10 /* leaves_wire.h has the next two. */
+    SWARM_BATCH = 10 /* leaves_wire.h and trace.h have the next ones. */
 };
 
 /* In WISH and TURN between such nodes, the empty content stands for all that both fetch (swarm_pool.c). */
@@ -506,6 +506,7 @@ struct gossip_swarm {
     struct gossip_bucket *bucket;         /* NULL: no volume has one */
     const struct swarm_bucket_ops *bucket_ops;
     struct gossip_leaves *leaves;      /* NULL: the swarm runs without a peer */
+    struct traces *traces;             /* NULL without a peer */
     struct swarm_imports *imports;     /* NULL before the first use of a bucket */
     int bucket_error;                  /* IO, CORRUPT or NOMEM of the module bucket, which the step returns */
     uint64_t store_bytes, quota_bytes; /* the limits of all data, and of cached data; 0: none */

@@ -189,6 +189,14 @@ void gossip_budget_note_miss(struct gossip_budget *budget, const struct replica_
         earn(budget, account, gossip_budget_cost(content->length) * EPOCH_GAIN);
 }
 
+void swarm_budget_note_foreseen(struct gossip_budget *budget, const struct replica_id *volume,
+                                const struct replica_content_id *content, uint32_t chunk)
+{
+    struct account *account = open_account(budget, volume, size_class_of(content));
+
+    earn(budget, account, gain_of_read(account, replica_merkle_chunk_size(content->length, chunk)));
+}
+
 /* Spans */
 
 static uint64_t bit_of(uint32_t chunk)

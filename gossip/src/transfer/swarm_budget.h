@@ -16,6 +16,10 @@ void swarm_budget_note_event(struct gossip_budget *budget, const struct gossip_s
 void swarm_budget_note_evicted(struct gossip_budget *budget, const struct replica_content_id *content,
                                struct replica_range range);
 
+/* A program has missed a chunk that a trace was about to prefetch. That earns what a good guess does. */
+void swarm_budget_note_foreseen(struct gossip_budget *budget, const struct replica_id *volume,
+                                const struct replica_content_id *content, uint32_t chunk);
+
 /* Prefetched leaves never reach the store, so their module reports their request and their first read. */
 void swarm_budget_note_leaves(struct gossip_budget *budget, const struct replica_id *volume, uint64_t bytes);
 void swarm_budget_note_leaves_read(struct gossip_budget *budget, const struct replica_id *volume,

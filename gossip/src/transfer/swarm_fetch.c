@@ -262,7 +262,8 @@ static void note_read(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     if (fetch->large != NULL && event->count > 0) {
         const uint32_t rest = fetch->large->chunks - event->first,
                        n = event->count < rest ? event->count : rest;
-        swarm_reader_follow(swarm, fetch, event->first + n - 1, false);
+        if (!event->is_exact)
+            swarm_reader_follow(swarm, fetch, event->first + n - 1, false);
         replica_contents_buffer_consume(swarm->contents, &fetch->content,
                                         (struct replica_range){event->first, n});
     }

@@ -74,6 +74,8 @@ struct swarm_job {
     uint32_t block;
     struct replica_extent *listed; /* CHOOSING: the files of the block that the index lists */
     size_t listed_n, listed_at;
+    /* Only the files that a trace names are downloaded. LOADING: `listed` has those that are still to come. */
+    bool is_traced;
 };
 
 struct swarm_index {

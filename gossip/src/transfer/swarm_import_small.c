@@ -10,15 +10,20 @@
  * Taking a lease over costs the bucket another copy of the block. So a fetch that no reader waits for keeps waiting for a
  * tracker or a lessee that is slow but alive.
  *
+ * A node that replays a trace (traces.h) knows which files of a block it needs. It downloads only those, in
+ * *runs* of neighbours, one after the other under the block's lease.
+ *
  * The index of an object says which files a block has. The index is untrusted: a file is stored only if the volume
  * references it and its bytes match its id, and a fetch that its block has not completed uses its own location. */
 #include "transfer/swarm_import_job.h"
 
 #include "transfer/swarm_buffer.h"
 #include "transfer/swarm_slow.h"
+#include "transfer/traces.h"
 
 #include <assert.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define REFERRALS_MAX 3 /* After so many peers have failed, a fetch takes any lease over. */
 /* A node that has imported a block of an object so recently needs no further interest for the next one. */
@@ -27,6 +32,9 @@
 #define BULK_FETCHES 64
 /* A writer whose answers take longer is slower than one connection to a bucket. */
 #define SLOW_WRITER_MS 1000
+/* A run includes gaps up to this size. For PyTorch's start, that adds a fifth to the bytes, and saves five of
+ * six requests. */
+#define RUN_GAP_BYTES (64 << 10)
 
 static uint32_t block_of(const struct replica_extent *extent)
 {
@@ -140,10 +148,80 @@ void swarm_import_small_release(struct swarm_job *job, const struct bucket_answe
     }
 }
 
+static bool continues_run(const struct replica_extent *extent)
+{
+    const struct replica_extent *before = extent - 1;
+
+    return extent->offset <= before->offset + before->content.length + RUN_GAP_BYTES;
+}
+
+/* The listed file that a reader waits for, or else the first that is being fetched, or else the first. */
+static size_t find_most_urgent(const struct swarm_job *job)
+{
+    size_t found = 0;
+
+    for (size_t i = job->listed_n; i > 0; i--) {
+        const struct swarm_fetch *fetch = swarm_fetch_find(job->swarm, &job->listed[i - 1].content);
+        if (fetch != NULL && fetch->is_awaited)
+            return i - 1;
+        if (fetch != NULL)
+            found = i - 1;
+    }
+    return found;
+}
+
+/* Moves the most urgent run from the listed files to the job's extents, which have had space for all. */
+static void take_run(struct swarm_job *job)
+{
+    size_t first = find_most_urgent(job), end = first + 1;
+
+    assert(job->listed_n > 0);
+    assert(job->listed_n <= job->extents_capacity);
+
+    while (first > 0 && continues_run(&job->listed[first]))
+        first--;
+    while (end < job->listed_n && continues_run(&job->listed[end]))
+        end++;
+
+    job->extents_n = end - first;
+    memcpy(job->extents, &job->listed[first], job->extents_n * sizeof *job->extents);
+    memmove(&job->listed[first], &job->listed[end], (job->listed_n - end) * sizeof *job->listed);
+    job->listed_n -= job->extents_n;
+}
+
+/* A purge may have come since the files were chosen. */
+static void drop_purged(struct swarm_job *job)
+{
+    const struct gossip_swarm_directory *directory = &job->swarm->directory;
+    size_t kept = 0;
+
+    for (size_t i = 0; i < job->listed_n; i++)
+        if (directory->may_prefetch(directory->context, &job->download.volume, &job->listed[i].content))
+            job->listed[kept++] = job->listed[i];
+    job->listed_n = kept;
+}
+
+static bucket_done_fn on_downloaded;
+
+/* False: no run is left, or the call could not be made. */
+static bool download_run(struct swarm_job *job)
+{
+    drop_purged(job);
+    if (job->listed_n == 0)
+        return false;
+
+    take_run(job);
+    return swarm_import_download(job, on_downloaded);
+}
+
 static int on_downloaded(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct swarm_job *job = context;
     struct gossip_swarm *swarm = swarm_import_enter(bucket, job, answer);
+
+    if (job->is_traced && !job->is_abandoned && answer->code == 0 && download_run(job))
+        return swarm_import_leave(swarm);
+
     swarm_import_small_release(job, answer);
     swarm_import_free_job(job);
     return swarm_import_leave(swarm);
@@ -280,21 +358,49 @@ static void keep_wanted(struct swarm_job *job)
     job->extents_n = kept;
 }
 
+static bool wants_neighbour(const struct swarm_job *job, const struct replica_content_id *content)
+{
+    struct gossip_swarm *swarm = job->swarm;
+    bool refers = false;
+
+    if (replica_contents_state(swarm->contents, content) >= REPLICA_CONTENTS_FILLED)
+        return false;
+
+    /* A voter has checked the trace. A new cache could not, because it lacks most names. */
+    if (job->is_traced)
+        return traces_replay_expects(swarm->traces, &job->download.volume, content);
+
+    (void)swarm_import_check(
+        swarm, swarm->bucket_ops->refers(swarm->bucket, &job->download.volume, content, &refers));
+    return refers;
+}
+
+/* False: no file was chosen, or the call could not be made. */
+static bool download_chosen(struct swarm_job *job)
+{
+    if (job->extents_n == 0)
+        return false;
+    if (!job->is_traced)
+        return swarm_import_download(job, on_downloaded);
+
+    memcpy(job->listed, job->extents, job->extents_n * sizeof *job->listed);
+    job->listed_n = job->extents_n;
+    return download_run(job);
+}
+
 /* Looks up as many files as the step allows. The job may be gone afterwards. */
 static void choose_files(struct swarm_job *job)
 {
     struct gossip_swarm *swarm = job->swarm;
     for (; job->listed_at < job->listed_n; job->listed_at++) {
         const struct replica_extent *extent = &job->listed[job->listed_at];
-        bool is_wanted = swarm_fetch_find(swarm, &extent->content) != NULL;
         if (swarm->update->reads >= GOSSIP_STEP_READS_MAX) {
             swarm->update->again = true;
             return;
         }
         swarm->update->reads += 2;
-        if (!is_wanted && replica_contents_state(swarm->contents, &extent->content) < REPLICA_CONTENTS_FILLED)
-            (void)swarm_import_check(swarm, swarm->bucket_ops->refers(swarm->bucket, &job->download.volume,
-                                                                      &extent->content, &is_wanted));
+        const bool is_wanted =
+            swarm_fetch_find(swarm, &extent->content) != NULL || wants_neighbour(job, &extent->content);
         if (is_wanted &&
             replica_contents_buffer_bytes(swarm->contents, &extent->content, REPLICA_RANGE_ALL) == 0)
             (void)swarm_import_add_extent(job, extent);
@@ -304,7 +410,7 @@ static void choose_files(struct swarm_job *job)
         return;
     if (rv != 0)
         keep_wanted(job);
-    if (job->extents_n == 0 || !swarm_import_download(job, on_downloaded)) {
+    if (!download_chosen(job)) {
         swarm_import_small_release(job, &(struct bucket_answer){.code = 0});
         swarm_import_free_job(job);
     }
@@ -416,8 +522,11 @@ static bool request_lease(struct swarm_job *job)
     const struct swarm_index *index = find_index(swarm, &job->download.object);
     struct bucket_lease_request request = {.units_n = 1, .most = 1, .age_ms = BUCKET_LEASE_NEVER};
     uint32_t silence_ms = swarm->options.stalled_ms;
+    job->is_traced = job->is_block;
     REPLICA_LIST_EACH (const struct swarm_fetch, fetch, &job->fetches, timer) {
         const uint32_t age_ms = tolerated_ms(swarm, fetch->import);
+        if (!traces_replay_expects(swarm->traces, &job->download.volume, &fetch->content))
+            job->is_traced = false;
         if (fetch->is_awaited)
             silence_ms = swarm->options.request_ms_min;
         request.content = fetch->content;
@@ -426,7 +535,8 @@ static bool request_lease(struct swarm_job *job)
         request.age_ms = age_ms < request.age_ms ? age_ms : request.age_ms;
     }
     job->asked_n = job->fetches.n;
-    if (!job->is_block || (swarm->fetches.n >= BULK_FETCHES && !first_fetch(&job->fetches)->is_awaited) ||
+    if (!job->is_block || job->is_traced ||
+        (swarm->fetches.n >= BULK_FETCHES && !first_fetch(&job->fetches)->is_awaited) ||
         (index != NULL && swarm->now_ms < index->used_ms + SCAN_MS))
         request.interest = BUCKET_LEASE_DEMANDED;
     if (job->is_block) {

@@ -4,6 +4,8 @@
  * So the peer knows of every finished read when it evicts. */
 #include "fs/files/files_internal.h"
 
+#include "daemon/shell/node.h"
+
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
@@ -38,9 +40,10 @@ static bool merge(struct file_uses *uses, const struct gossip_cache_read *read)
 {
     for (size_t i = uses->n; i > 0 && i + MERGE_WITHIN > uses->n; i--) {
         struct gossip_cache_read *before = &uses->batch[i - 1];
-        if (before->offset + before->n == read->offset &&
+        if (before->offset + before->n == read->offset && replica_id_equal(&before->view, &read->view) &&
             replica_content_id_equal(&before->content, &read->content)) {
             before->n += read->n;
+            before->is_miss |= read->is_miss;
             return true;
         }
     }
@@ -48,11 +51,18 @@ static bool merge(struct file_uses *uses, const struct gossip_cache_read *read)
 }
 
 /* A read that finds the batch full is dropped, which only makes its data look colder. Returns whether to wake the loop. */
-static bool append(struct file_uses *uses, const struct gossip_cache_read *read)
+static bool append(const struct node_file *file, struct gossip_cache_read read)
 {
-    if (merge(uses, read) || uses->n == FILE_USES_MAX)
+    struct file_uses *uses = &file->files->uses;
+
+    if (file->is_traced) {
+        read.volume = file->origin.volume;
+        read.view = file->origin.view;
+    }
+
+    if (merge(uses, &read) || uses->n == FILE_USES_MAX)
         return false;
-    uses->batch[uses->n++] = *read;
+    uses->batch[uses->n++] = read;
     return uses->n == WAKE_AT;
 }
 
@@ -78,23 +88,27 @@ void file_use_read(struct node_file *file, const struct replica_content_id *cont
     pthread_mutex_lock(&uses->lock);
     *(is_miss ? &uses->counts.misses : &uses->counts.hits) += 1;
     *(is_miss ? &uses->counts.miss_bytes : &uses->counts.hit_bytes) += n;
-    wakes = append(uses, &(struct gossip_cache_read){
-                             .content = *content, .offset = offset == FILE_USE_WHOLE ? 0 : offset, .n = n});
+    wakes = append(file, (struct gossip_cache_read){.content = *content,
+                                                    .offset = offset == FILE_USE_WHOLE ? 0 : offset,
+                                                    .n = n,
+                                                    .is_miss = is_miss});
     pthread_mutex_unlock(&uses->lock);
     if (wakes)
         wake_loop(file);
 }
 
-void node_file_use_open(struct node_file *file)
+void node_file_use_open(struct node_file *file, bool is_traced)
 {
     struct file_uses *uses = &file->files->uses;
     struct file_version *version = files_version(file);
     bool wakes = false;
+
+    file->is_traced = is_traced && !node_get_config(file->files->node)->no_prefetch;
     if (version->source == FILE_CONTENT) {
         const struct replica_content_id *content = replica_contents_reader_id(version->reader);
         pthread_mutex_lock(&uses->lock);
         wakes = append(
-            uses, &(struct gossip_cache_read){.content = *content, .n = content->length, .is_open = true});
+            file, (struct gossip_cache_read){.content = *content, .n = content->length, .is_open = true});
         pthread_mutex_unlock(&uses->lock);
     }
     files_version_release(version);

@@ -154,8 +154,9 @@ int node_file_read_fd(struct node_file *file, int *ret_fd);
  * end, or no data is left). */
 int node_file_seek(struct node_file *file, uint64_t offset, int whence, uint64_t *ret_offset);
 
-/* Counts an open as a use of the file's cached data, because the kernel may serve the reads from its page cache. */
-void node_file_use_open(struct node_file *file);
+/* Counts an open as a use of the file's cached data, because the kernel may serve the reads from its page cache.
+ * is_traced: the file's reads are recorded, so that other nodes can prefetch them when they start the same program. */
+void node_file_use_open(struct node_file *file, bool is_traced);
 /* Loop only, between steps: tells the peer of the reads since the last call. */
 void node_files_report_reads(struct node_files *files, struct gossip_peer *peer);
 

@@ -123,6 +123,7 @@ struct node_file {
     struct replica_list begins;     /* loop only; the first is under way */
     _Atomic uint64_t program;       /* file_lease.h */
     _Atomic uint64_t missed;        /* a bit for the offset of each read that waits for data */
+    atomic_bool is_traced;          /* as of node_file_use_open */
     _Atomic uint64_t wanted_growth; /* of a change that waits for file_quota_decide; 0: none */
 };
 

@@ -98,7 +98,7 @@ static const struct setting SETTINGS[] = {
      "bytes per second that the scrub reads to detect corruption; 0 disables it (default 4M: three days per "
      "TiB)"},
     {"no-prefetch", BOOL, AT(no_prefetch), 0, 0, NULL,
-     "do not prefetch the other files of a directory that a program reads through"},
+     "do not prefetch other files than those that a program reads"},
 
     {"mount", MOUNT, AT(mounts), 0, 0, "VOL:DIR[:ro][:sub=P][,...]",
      "mount a volume at DIR while the node runs. The modes of `remora mount` follow DIR: :shared, "

@@ -156,7 +156,7 @@ static const struct partial_layer *find_layer_of_fetch(const struct gossip_quoru
 {
     const struct partial_layer *layer = NULL;
 
-    if (fetch->read.path.size > 0)
+    if (!replica_id_is_zero(&fetch->view))
         layer = quorum_partial_of_view(quorum, replica_view_find(quorum->views, &fetch->view));
     return layer != NULL ? layer : quorum_partial_data_layer(quorum, &fetch->volume, &fetch->content);
 }

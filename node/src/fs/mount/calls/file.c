@@ -27,6 +27,7 @@
 
 #include "platform/process/lock.h"
 #include "replica/error.h"
+#include "replica/merkle.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -349,6 +350,15 @@ void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t 
         reply_open(req, inode, info, copy, 0);
 }
 
+/* A model's weights have prefetchers of their own. The size is tested first, because that needs no path. */
+static bool is_traced(struct node_mount *mount, struct mount_inode *inode)
+{
+    struct node_file_times times;
+
+    node_files_look(inode->file, &times);
+    return times.size <= REPLICA_CHUNK_SIZE || !mount_weights_is_model(mount, inode);
+}
+
 void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
@@ -371,7 +381,7 @@ void mount_file_on_open(fuse_req_t req, fuse_ino_t number, struct fuse_file_info
         mount_open_drafts_add(mount, inode, mount_file_may_write(info), fuse_req_ctx(req)->pid);
         node_file_lease_charge(inode->file, (uint64_t)fuse_req_ctx(req)->pid);
         if (!mount_file_may_write(info))
-            node_file_use_open(inode->file);
+            node_file_use_open(inode->file, is_traced(mount, inode));
         if (!mount->options.read_only && !mount_file_may_write(info) && !(info->flags & O_DIRECT))
             mount_pages_fill(mount, inode);
         info->fh = mount_request;

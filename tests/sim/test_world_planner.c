@@ -1,4 +1,5 @@
 /* The planner prefetches the files beside a miss, as the reader's view shows them. */
+#include "start_support.h"
 #include "tag_support.h"
 
 #include "gossip/answer.h"
@@ -359,6 +360,31 @@ static void an_order_by_length_never_goes_back(void **state)
     assert_int_equal(sample.jumps_back, 0);
 }
 
+/* The chunks that a reader of the first two gets of a new file with twelve. */
+static uint64_t count_after_two_chunks(const char *path, uint64_t seed)
+{
+    static struct test_program program;
+    const struct gossip_swarm *swarm = gossip_peer_swarm(world_peer(three.world, READER));
+    struct test_read read = test_start_put(&three, WRITER, path, 12 * REPLICA_CHUNK_SIZE, seed);
+
+    assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
+    for (program.n = 0; read.chunk.index < 2; read.chunk.index++)
+        test_start_add(&program, read);
+
+    const uint64_t before = swarm->received_bytes;
+    test_start_run(&three, &(struct test_run){.program = &program, .node = READER, .view = open_latest()}, 1);
+    return (swarm->received_bytes - before) / REPLICA_CHUNK_SIZE;
+}
+
+static void the_start_of_a_library_does_not_bring_its_rest(void **state)
+{
+    (void)state;
+
+    assert_in_range(count_after_two_chunks("a/libx.so", 1 /* seed */), 2, 3);
+    assert_in_range(count_after_two_chunks("b/libx.so.3.10", 2 /* seed */), 2, 3);
+    assert_int_equal(count_after_two_chunks("c/x.sound", 3 /* seed */), 12);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
 
 int main(void)
@@ -376,6 +402,7 @@ int main(void)
         TEST(a_shuffled_order_of_uneven_names_is_an_epoch),
         TEST(a_sorted_order_of_uneven_names_never_goes_back),
         TEST(an_order_by_length_never_goes_back),
+        TEST(the_start_of_a_library_does_not_bring_its_rest),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -12,6 +12,7 @@
 #include "replica/view_partial.h"
 #include "retention/purge.h"
 #include "runtime/own_token.h"
+#include "transfer/planner.h"
 #include "transfer/traces.h"
 #include "volume/local/takeover.h"
 #include "volume/quorum/early/quorum_early.h"
@@ -172,6 +173,8 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .token = request->token};
     struct gossip_planner_place place;
     char text[REPLICA_PATH_MAX + 1];
+
+    planner_note_place(peer->swarm->planner, &request->content, request->read.path);
 
     /* A replay knows what the program reads next, so the planner need not guess. */
     if (traces_replay_foresees(peer->swarm->traces, &e.volume, &(struct trace_chunk){e.content, e.first}))

@@ -2,6 +2,7 @@
 #include "transfer/leaves.h"
 
 #include "replica/number.h"
+#include "transfer/planner.h"
 #include "transfer/swarm_budget.h"
 #include "transfer/traces.h"
 
@@ -108,7 +109,8 @@ enum gossip_leaves_verdict gossip_leaves_read_start(struct gossip_leaves *leaves
     if (read->content.length > REPLICA_CONTENT_SIZE_MAX ||
         !leaves->may_hold(leaves->swarm->directory.context, &read->volume, &read->content))
         return GOSSIP_LEAVES_CHUNKS;
-    if (is_being_replayed(leaves, read))
+    /* A library's pages are needed in clusters, so leaves would only add round trips. */
+    if (planner_is_library(leaves->swarm->planner, &read->content) || is_being_replayed(leaves, read))
         return GOSSIP_LEAVES_CHUNKS;
 
     leaves->now_ms = now_ms;

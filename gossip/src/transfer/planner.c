@@ -58,6 +58,33 @@ bool gossip_planner_is_model(struct replica_path path)
     return false;
 }
 
+/* Libraries */
+
+/* Its name ends in .so, or continues after that with a version. */
+static bool is_named_like_library(struct replica_path path)
+{
+    while (path.size > 0 && strchr(".0123456789", path.text[path.size - 1]) != NULL)
+        path.size--;
+    return ends_with(path, ".so");
+}
+
+bool planner_is_library(const struct planner *planner, const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < PLANNER_LIBRARIES_MAX && i < planner->libraries_n; i++)
+        if (replica_content_id_equal(&planner->libraries[i], content))
+            return true;
+    return false;
+}
+
+/* Only a miss has a path, so the content is remembered for the reads between the misses. */
+void planner_note_place(struct planner *planner, const struct replica_content_id *content,
+                        struct replica_path path)
+{
+    if (content->length > GOSSIP_SWARM_SMALL_MAX && is_named_like_library(path) &&
+        !planner_is_library(planner, content))
+        planner->libraries[planner->libraries_n++ % PLANNER_LIBRARIES_MAX] = *content;
+}
+
 /* Locations and scopes */
 
 struct replica_path planner_path_in(const struct replica_buffer *buffer)
@@ -109,7 +136,7 @@ void planner_note_want(struct planner *planner, const struct gossip_swarm_event 
 {
     const bool is_reader = event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && !event->is_exact;
 
-    if (event->content.length > REPLICA_CONTENT_SIZE_MAX)
+    if (event->content.length > REPLICA_CONTENT_SIZE_MAX || planner_is_library(planner, &event->content))
         return;
 
     /* A window opens only once its reader has a chunk. Distant sources get a chunk each before that, so that

@@ -21,8 +21,9 @@
 /* Of each kind. The scope that was used longest ago makes way for a new one. */
 #define PLANNER_SCOPES_MAX 8
 /* An unused scope is kept this long, because reads through a descriptor are not seen. */
-#define PLANNER_KEPT_MS    30000
-#define PLANNER_MISSES_MAX 32 /* of small files, that are remembered */
+#define PLANNER_KEPT_MS       30000
+#define PLANNER_MISSES_MAX    32 /* of small files, that are remembered */
+#define PLANNER_LIBRARIES_MAX 64 /* likewise */
 
 /* A path in a snapshot. It starts as zeros. */
 struct planner_location {
@@ -44,6 +45,9 @@ struct planner {
     struct replica_list series, trees; /* scopes, by their latest miss */
     uint64_t displaces_at_ms;          /* No new listing displaces a series before this time. */
 
+    struct replica_content_id libraries[PLANNER_LIBRARIES_MAX]; /* a ring */
+    uint64_t libraries_n;
+
     struct planner_location misses[PLANNER_MISSES_MAX]; /* a ring */
     uint64_t misses_n;
     struct replica_table orders;   /* of trees, by their tokens */
@@ -60,6 +64,13 @@ void planner_check_invariants(const struct planner *planner);
 
 /* The swarm has just handled this WANT, WANT_RANGE or WAS_READ. */
 void planner_note_want(struct planner *planner, const struct gossip_swarm_event *event);
+
+/* A program has missed the content at that path. Call this before the swarm handles the miss. */
+void planner_note_place(struct planner *planner, const struct replica_content_id *content,
+                        struct replica_path path);
+/* Whether a recent miss has shown a large content to be a shared library. A program faults in scattered parts of
+ * it, which look like the tensors of a model, but never lead to the rest of the file or to its neighbours. */
+bool planner_is_library(const struct planner *planner, const struct replica_content_id *content);
 
 /* Whether files of that size fit into the cache together. */
 bool planner_fits(const struct gossip_swarm *swarm, uint64_t bytes);

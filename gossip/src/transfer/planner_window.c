@@ -1,8 +1,9 @@
 /* The *window* of a program that reads a file in order: the following chunks, which grow with what it has read.
  *
  * A reader is *sparse* if it has skipped most of what lies before it, or began with the end of the file, where
- * columnar formats and archives have their index. The latter does not apply to a model's weights (planner.c). A
- * sparse reader's window is only a part of the range that it has just read. */
+ * columnar formats and archives have their index. The latter does not apply to a model's weights (planner.c).
+ * The reader of a shared library is always sparse. A sparse reader's window is only a part of the range that it
+ * has just read. */
 #include "transfer/planner.h"
 
 #include "replica/number.h"
@@ -34,7 +35,8 @@ static bool is_sparse(const struct gossip_swarm *swarm, const struct swarm_fetch
     /* Such a reader comes back for what it skips, so a long window is wasted only if it cannot be kept. */
     if (large->is_read_at_random)
         return swarm_buffer_is_short(swarm);
-    return large->began_at_end || large->present < large->read_at / 2;
+    return large->began_at_end || large->present < large->read_at / 2 ||
+           planner_is_library(swarm->planner, &fetch->content);
 }
 
 /* A bucket's latency needs a longer window than peers do. It may exceed its share of the cache if all files fit well.

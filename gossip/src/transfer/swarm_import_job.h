@@ -12,7 +12,7 @@
 #define SWARM_IMPORT_CHUNKS 4
 /* With the margin, the index does not push an object's last files into a block of their own. */
 #define SWARM_IMPORT_BYTES (SWARM_IMPORT_CHUNKS * REPLICA_CHUNK_SIZE + REPLICA_OBJECT_INDEX_MAX)
-#define SWARM_INDEXES_MAX  8 /* cached indexes of objects; up to 256 KiB each */
+#define SWARM_INDEXES_MAX  32 /* cached indexes of objects; up to 256 KiB each */
 
 /* What the bucket adds to a fetch. */
 struct swarm_import {

@@ -376,6 +376,50 @@ class Reloads(TwoNodes):
         self.assertEqual((read(self.path("d/changed")), os.listdir(self.path("d/inner"))), (b"new", []))
 
 
+class ChangeTimes(TwoNodes):
+    """tar fails if the ctime of a file moves while it reads the file. Incremental backups miss a change that does not move it."""
+
+    def setUp(self):
+        super().setUp()
+        self.theirs = self.enterContext(mounted(self.other, self.volume, "--shared", name=f"{self.volume}-theirs"))
+        self.shared = self.enterContext(mounted(self.node, self.volume, "--shared", name=f"{self.volume}-shared"))
+        write(f"{self.theirs}/file", b"data")
+        for name in "seen", "unseen":
+            os.link(f"{self.theirs}/file", f"{self.theirs}/{name}")
+        self.reload()
+
+    def ctimes(self, name):
+        return [os.stat(f"{top}/{name}").st_ctime_ns for top in (self.top, self.shared)]
+
+    def test_unrelated_changes_keep_the_ctime_of_a_linked_file(self):
+        before = self.ctimes("file")
+        self.put("log", b"line")
+        self.reload()
+        write(self.path("own"), b"data")
+        self.assertEqual([self.ctimes(name) for name in ("unseen", "file")], [before] * 2)
+
+    def test_the_commit_of_a_new_link_keeps_the_ctime_of_that_call(self):
+        os.link(self.path("file"), self.path("new"))
+        before = os.stat(self.path("file")).st_ctime_ns
+        self.commit()
+        self.reload()
+        self.assertEqual(os.stat(self.path("file")).st_ctime_ns, before)
+
+    def test_each_change_of_its_names_advances_the_ctime_once(self):
+        def advances(change, names, name):
+            before = self.ctimes("file")
+            change(*(f"{self.theirs}/{one}" for one in names))
+            self.reload()
+            return [new > old for new, old in zip(self.ctimes(name), before)]
+
+        self.ctimes("seen")
+        self.assertEqual(advances(os.rename, ["unseen", "moved"], "moved"), [True, True])
+        self.assertTrue(advances(os.rename, ["seen", "away"], "file")[0])
+        self.assertTrue(advances(os.rename, ["away", "seen"], "file")[0])
+        self.assertEqual(advances(os.unlink, ["seen"], "file"), [True, True])
+        self.assertEqual(advances(os.mkdir, ["seen"], "file"), [False, False])
+
+
 class Locks(TwoNodes):
     def try_lock(self, call):
         """Returns whether another process gets an exclusive lock."""

@@ -46,6 +46,7 @@ struct replica_version {
     uint64_t written_ms;        /* the same at the last write of the data, or at the removal */
     struct replica_entry entry; /* points into bytes; of a LINK in a shown read: the object's entry */
     struct replica_id object;   /* of a shown LINK: its object, else zero */
+    uint64_t name_seq;          /* likewise: the apply_seq of the name itself, or 0 if a view has made it */
     uint32_t links;             /* of a shown file: how many live names its object has; 1 without an object */
     struct replica_directory_time
         time; /* of a directory that a view's lookup or listing shows; may be zero */

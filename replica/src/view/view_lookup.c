@@ -68,6 +68,7 @@ static int show_object(struct replica_view *view, const struct replica_id *objec
     struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = *object};
     struct replica_stamp stamp = version->stamp;
     uint64_t apply_seq = version->apply_seq;
+    const uint64_t name_seq = version->entry.kind == REPLICA_KIND_LINK ? apply_seq : version->name_seq;
     uint32_t links = 0;
     bool overlaid;
     int rv = view_links_count(view, &name.object, &links);
@@ -81,6 +82,7 @@ static int show_object(struct replica_view *view, const struct replica_id *objec
         version->apply_seq = apply_seq;
     }
     version->object = name.object;
+    version->name_seq = name_seq;
     version->links = links;
     return 0;
 }

@@ -93,6 +93,7 @@ static int show_link(const struct replica_map *map, struct replica_kv_cursor *cu
 {
     struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = version->entry.object};
     struct replica_stamp stamp = version->stamp;
+    const uint64_t name_seq = version->apply_seq;
     uint32_t links = 0;
     int rv = count_links(map, &name.object, seq, &links);
     if (rv == 0)
@@ -107,6 +108,7 @@ static int show_link(const struct replica_map *map, struct replica_kv_cursor *cu
     if (replica_stamp_compare(&stamp, &version->stamp) > 0)
         version->stamp = stamp;
     version->object = name.object;
+    version->name_seq = name_seq;
     version->links = links;
     return 0;
 }

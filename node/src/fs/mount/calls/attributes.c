@@ -200,6 +200,7 @@ void mount_attributes_of_version(struct node_mount *mount, struct replica_path p
         .xattrs = hash_xattrs(&mount->origin.volume, &entry),
         .object_id = version->object,
         .apply_seq = version->apply_seq,
+        .name_seq = version->name_seq,
         .commit_ms = version->time_ms,
         .has_acl = mount_xattr_has_acl(&entry),
         .gives_acl = entry.kind == REPLICA_KIND_DIRECTORY && mount_xattr_gives_acl(&entry),

@@ -104,7 +104,7 @@ int inodes_add_name(struct mount_inodes *inodes, struct mount_inode *parent, con
     if (name == NULL)
         return REPLICA_E_NOMEM;
     *name = (struct mount_name){
-        .parent = parent, .inode = inode, .size = (uint32_t)n, .next_of_inode = inode->names};
+        .parent = parent, .inode = inode, .size = (uint16_t)n, .next_of_inode = inode->names};
     memcpy(name->text, text, n);
     inodes_tables_place_name(inodes, name);
     inode->names = name;

@@ -47,6 +47,7 @@ struct mount_found {
     uint64_t identity;  /* NODE_MOUNT_INODE_XATTR in a shared mount, or 0 */
     uint64_t xattrs;    /* a hash of the extended attributes; 0: there are none */
     uint64_t apply_seq; /* of the commit that wrote this version; 0: the view itself wrote it */
+    uint64_t name_seq;  /* the same for this name, if the file has hard links */
     union {
         uint64_t commit_ms; /* the writer's wall clock at that commit */
         int64_t ctime_ns;   /* with MOUNT_SEQ_OF_TAG */
@@ -91,7 +92,8 @@ struct mount_name {
     struct mount_name *next; /* in its bucket */
     struct mount_name *next_of_inode;
     struct mount_inode *parent, *inode;
-    uint32_t size;
+    uint16_t size;
+    bool is_gone;         /* After the last reload, it did not lead to the inode (inodes_ctime.c). */
     uint32_t looked_up_s; /* of a twin, by the monotonic clock; 0: before a restart */
     char text[];
 };
@@ -305,8 +307,6 @@ void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *in
 void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq, bool is_same_tree);
 /* Lock held. The inode has a time that its entry lacks, so it outlives the kernel's memory of it. */
 void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode);
-/* Lock held. A reload may have changed the names of the inode. If it has hard links, no version shows that. */
-void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_inode *inode);
 /* A local change has modified the inode just now; NULL: inodes that are not known yet. The lock may be held. */
 void mount_inodes_ctime_touch(struct mount_inodes *inodes, struct mount_inode *inode);
 

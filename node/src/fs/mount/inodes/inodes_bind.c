@@ -1,5 +1,4 @@
 /* What was looked up becomes an inode, or is one that the kernel knows already. */
-#include "fs/mount/inodes/inodes_ctime.h"
 #include "fs/mount/inodes/inodes_internal.h"
 
 #include "platform/process/loop.h"
@@ -229,8 +228,8 @@ static int bind(struct mount_inodes *inodes, struct mount_inode *parent, const c
         inode = make(inodes, found, number);
     rv = inode == NULL ? REPLICA_E_NOMEM : inodes_add_name(inodes, parent, text, n, inode);
     parent->users--;
-    if (rv == 0 && found->apply_seq < MOUNT_SEQ_OF_DEPLOY)
-        mount_inodes_ctime_relink(inodes, inode);
+    if (rv == 0)
+        inodes_ctime_find_link(inodes, inode, found);
     if (rv == 0 && old != NULL)
         inodes_lineage_replace(inodes, old, inode);
     else if (rv == 0)

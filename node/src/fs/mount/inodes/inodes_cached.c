@@ -166,7 +166,7 @@ static bool grows_into(const struct mount_inode *inode, const struct mount_found
 int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_inode *parent, const char *text,
                               const struct mount_found *found, bool is_ahead)
 {
-    const struct mount_name *name;
+    struct mount_name *name;
     int rv = 0;
     pthread_mutex_lock(&inodes->lock);
     name = inodes_tables_find_name(inodes, parent, text, strlen(text));
@@ -177,6 +177,9 @@ int mount_inodes_cached_check(struct mount_inodes *inodes, const struct mount_in
         rv = REPLICA_E_STALE;
     else if (name != NULL && found->kind == name->inode->found.kind)
         inodes_cached_compare(name->inode, found);
+
+    if (name != NULL && !is_ahead && rv != REPLICA_E_AGAIN)
+        inodes_ctime_check_link(inodes, name, rv == REPLICA_E_STALE);
     pthread_mutex_unlock(&inodes->lock);
     return rv;
 }

@@ -4,7 +4,10 @@
  * A version from the snapshot therefore has the time of the reload that brought it, or the time of its commit if the
  * mount has shown it from the start. A version that the view wrote has the time of the change; if the kernel has
  * forgotten the inode since, the time of the view's latest change stands in. A ctime may thus be too late, which costs
- * a tool some needless work, but never too early. */
+ * a tool some needless work, but never too early.
+ *
+ * While the kernel knows an inode, its ctime moves only with a change, because tar fails if it moves during a read. A file
+ * with hard links also changes with its names: when their number changes, a known name goes, or a newer name appears. */
 #include "fs/mount/inodes/inodes_ctime.h"
 #include "fs/mount/inodes/inodes_internal.h"
 
@@ -73,28 +76,51 @@ static void advance(struct mount_inode *inode, int64_t ctime_ns)
         atomic_store(&inode->ctime_ns, ctime_ns);
 }
 
-void mount_inodes_ctime_relink(const struct mount_inodes *inodes, struct mount_inode *inode)
+/* When a reload made that commit visible, or later. 0: the mount has shown it from the start. */
+static int64_t find_reload_ns(const struct mount_inodes *inodes, uint64_t apply_seq)
 {
-    if (inode->found.object != 0)
-        advance(inode, last_reload_ns(inodes));
+    int64_t reloaded_ns = 0;
+
+    for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= apply_seq; i--)
+        reloaded_ns = inodes->reloads[i - 1].at_ns;
+    return reloaded_ns;
+}
+
+/* The table keeps a name that is gone, so only its first check may count as a change. */
+void inodes_ctime_check_link(const struct mount_inodes *inodes, struct mount_name *name, bool is_gone)
+{
+    const struct mount_found *found = &name->inode->found;
+
+    if (is_gone != name->is_gone && found->object != 0 && found->apply_seq < MOUNT_SEQ_OF_DEPLOY)
+        advance(name->inode, last_reload_ns(inodes));
+    name->is_gone = is_gone;
+}
+
+/* Most names are only new to the table. They are older than the ctime, which therefore stays. */
+void inodes_ctime_find_link(const struct mount_inodes *inodes, struct mount_inode *inode,
+                            const struct mount_found *found)
+{
+    if (found->object != 0 && found->apply_seq < MOUNT_SEQ_OF_DEPLOY)
+        advance(inode, find_reload_ns(inodes, found->name_seq));
 }
 
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found)
 {
     const int64_t edited_ns = atomic_load(&inodes->edited_ns);
-    int64_t reloaded_ns = 0, now_ns;
     if (found->apply_seq >= MOUNT_SEQ_OF_DEPLOY)
         return found->ctime_ns;
+
     /* Directories and files with hard links also change without getting a new version. */
     if (found->kind == REPLICA_KIND_DIRECTORY || found->object != 0)
         return edited_ns > last_reload_ns(inodes) ? edited_ns : last_reload_ns(inodes);
     if (found->apply_seq == 0 && edited_ns != 0)
         return edited_ns;
-    for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= found->apply_seq; i--)
-        reloaded_ns = inodes->reloads[i - 1].at_ns;
+
+    const int64_t reloaded_ns = find_reload_ns(inodes, found->apply_seq);
     if (reloaded_ns != 0)
         return reloaded_ns;
-    now_ns = mount_inodes_now_ns(); /* The writer's clock may be ahead. */
+
+    const int64_t now_ns = mount_inodes_now_ns(); /* The writer's clock may be ahead. */
     return found->commit_ms < (uint64_t)now_ns / 1000000 ? (int64_t)found->commit_ms * 1000000 : now_ns;
 }
 

@@ -85,6 +85,11 @@ void inodes_saved_reload(struct mount_inodes *inodes, const struct mount_reloade
 void inodes_ctime_add_reload(struct mount_inodes *inodes, const struct mount_reloaded *reload);
 /* The change time of an inode that is about to be created for this version. */
 int64_t inodes_ctime_first(const struct mount_inodes *inodes, const struct mount_found *found);
+/* A known name has been compared with the newest picture. */
+void inodes_ctime_check_link(const struct mount_inodes *inodes, struct mount_name *name, bool is_gone);
+/* The inode has been found under a name that the table lacked. */
+void inodes_ctime_find_link(const struct mount_inodes *inodes, struct mount_inode *inode,
+                            const struct mount_found *found);
 /* Whether `found` shows a change of the inode's attributes. */
 bool inodes_ctime_is_changed(const struct mount_inode *inode, const struct mount_found *found);
 /* Advances the inode's change time if `found`, which is about to replace inode->found, shows a change. */

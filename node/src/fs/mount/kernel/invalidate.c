@@ -73,8 +73,6 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     has_writers = inode->writers > 0;
     growth = inode->growth;
     const bool has_alias = passthrough_has_alias(mount, inode);
-    if (!invalidation->is_ahead && mount->options.version.kind != REPLICA_VIEW_TAG)
-        mount_inodes_ctime_relink(&mount->inodes, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_buffer_clear(&invalidation->names);
     mount_inodes_cached_names(&mount->inodes, inode, &invalidation->names);

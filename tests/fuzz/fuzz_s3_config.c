@@ -1,5 +1,6 @@
-/* AWS's config and credentials files, and the URLs that users put into them and on the command line. */
+/* AWS's config and credentials files, the URLs that users put into them and on the command line, and no_proxy. */
 #include "platform/http/format.h"
+#include "platform/http/proxy.h"
 #include "platform/http/url.h"
 #include "platform/s3/address.h"
 #include "platform/s3/ini.h"
@@ -21,6 +22,7 @@ static void build_urls(const char *endpoint, const char *text)
     s3_address_url(&settings, &bucket, key, &out);
     rv = http_url_parse(http_format_text(&out), &url);
     assert(rv == 0);
+    (void)http_proxy_is_bypassed(text, &url);
     replica_buffer_clear(&out);
     http_format(&out, "/");
     http_url_encode_path(&out, key);

@@ -278,7 +278,8 @@ class Minio(AnyServer, unittest.TestCase):
                 self.assertEqual((code, report["addressing_style"]), (0, "virtual"), errors)
                 self.assertEqual({request.target.split("/")[2] for request in proxy.requests}, {f"bucket.localhost:{port}"})
         with Proxy(self.server.url) as proxy:
-            self.assertEqual((self.check(self.server.environment(HTTP_PROXY=proxy.url, NO_PROXY="127.0.0.1"))[0], proxy.requests), (0, []))
+            for entry in "127.0.0.1", f"127.0.0.1:{port}":
+                self.assertEqual((self.check(self.server.environment(HTTP_PROXY=proxy.url, NO_PROXY=entry))[0], proxy.requests), (0, []))
 
     def test_tls_trusts_only_the_given_ca(self):
         ours, other = make_certificate(self.at, "ours"), make_certificate(self.at, "other")

@@ -11,7 +11,7 @@
  * while `connections` others are RUNNING or DELAYED, so the whole client slows down for an overloaded server.
  *
  * Every request must be idempotent, because it may be repeated. Connections are reused. Proxies come from the
- * variables http_proxy, https_proxy, all_proxy and no_proxy, in either case. A body is never decompressed.
+ * environment (proxy.h). A body is never decompressed.
  * A message names the host, but never the path, the query or a header, since those may be secret. */
 #ifndef HTTP_CLIENT_H
 #define HTTP_CLIENT_H

@@ -17,9 +17,7 @@ static bool set_addresses(struct http_dial *dial, CURL *easy, const struct http_
     const size_t n = addresses->is_stale ? 0 : addresses->n;
     struct replica_buffer line = {0};
 
-    http_format(&line, "%s%s", n == 0 ? "-" : "", url->authority);
-    if (strcmp(url->authority, url->host) == 0)
-        http_format(&line, ":%d", url->tls ? 443 : 80);
+    http_format(&line, "%s%s:%u", n == 0 ? "-" : "", url->host, (unsigned)url->port);
     for (size_t i = 0; i < n; i++)
         http_format(&line, "%c%s", i == 0 ? ':' : ',', addresses->text[i]);
 

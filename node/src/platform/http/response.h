@@ -9,6 +9,7 @@
 struct http_response {
     unsigned status;               /* 0: no status line arrived */
     bool has_all_headers;          /* the empty line after the final status has arrived */
+    bool may_be_from_proxy;        /* The request went to a proxy, and not through a TLS tunnel. */
     size_t headers_size;           /* as received, including interim responses */
     struct replica_buffer headers; /* name NUL value NUL ... */
     struct replica_buffer body;    /* NUL-terminated: the body of an error, or of a request without a sink */

@@ -3,6 +3,7 @@
 #include "platform/http/certificates.h"
 #include "platform/http/dial.h"
 #include "platform/http/format.h"
+#include "platform/http/proxy.h"
 #include "platform/http/url.h"
 #include "replica/number.h"
 
@@ -230,11 +231,20 @@ static uint32_t connect_timeout_ms(const struct http_transfer *transfer)
     return stall_ms;
 }
 
+/* The empty strings keep libcurl from reading the environment. */
+static bool set_proxy(struct http_transfer *transfer)
+{
+    const char *proxy = transfer->options->ignores_proxies ? NULL : http_proxy_choose(&transfer->url);
+
+    transfer->request->response.may_be_from_proxy = proxy != NULL && !transfer->url.tls;
+    if (proxy == NULL)
+        return SET(PROXY, "");
+    return SET(PROXY, proxy) && SET(PROXYPORT, (long)http_proxy_default_port(proxy)) && SET(NOPROXY, "");
+}
+
 static bool set_connection(struct http_transfer *transfer)
 {
     const struct http_options *options = transfer->options;
-    /* Unlike AWS's tools, libcurl does not read this variable in upper case. */
-    const char *proxy = !transfer->url.tls && getenv("http_proxy") == NULL ? getenv("HTTP_PROXY") : NULL;
     if (!http_certificates_set(transfer->easy, options->ca_file))
         return false;
 #if LIBCURL_VERSION_NUM >= 0x075700
@@ -242,12 +252,11 @@ static bool set_connection(struct http_transfer *transfer)
               1L); /* Otherwise ending an attempt waits for a name server that does not respond. */
 #endif
     /* HTTP/2 would put all requests on one connection, and servers limit the rate of each. */
-    return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) &&
-           SET(PROXY, options->ignores_proxies ? "" : proxy) && SET(SUPPRESS_CONNECT_HEADERS, 1L) &&
-           SET(CONNECTTIMEOUT_MS, (long)connect_timeout_ms(transfer)) && SET(NOSIGNAL, 1L) &&
-           SET(CLOSESOCKETFUNCTION, http_sockets_on_close) && SET(CLOSESOCKETDATA, transfer->sockets) &&
-           SET(SOCKOPTFUNCTION, on_socket) && SET(SOCKOPTDATA, transfer) &&
-           http_dial_begin(&transfer->dial, transfer->easy, &transfer->url);
+    return SET(HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1) && set_proxy(transfer) &&
+           SET(SUPPRESS_CONNECT_HEADERS, 1L) && SET(CONNECTTIMEOUT_MS, (long)connect_timeout_ms(transfer)) &&
+           SET(NOSIGNAL, 1L) && SET(CLOSESOCKETFUNCTION, http_sockets_on_close) &&
+           SET(CLOSESOCKETDATA, transfer->sockets) && SET(SOCKOPTFUNCTION, on_socket) &&
+           SET(SOCKOPTDATA, transfer) && http_dial_begin(&transfer->dial, transfer->easy, &transfer->url);
 }
 
 static bool set_request(struct http_transfer *transfer, const char *url)

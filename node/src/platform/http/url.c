@@ -47,10 +47,11 @@ int http_url_parse(const char *text, struct http_url *ret_url)
     }
     if (port == 0 || port > UINT16_MAX || (url.rest[0] != '\0' && url.rest[0] != '/' && url.rest[0] != '?'))
         return REPLICA_E_INVALID;
+    url.port = (uint16_t)port;
     if (port == default_port)
         strcpy(url.authority, url.host);
     else
-        snprintf(url.authority, sizeof url.authority, "%s:%u", url.host, (unsigned)(uint16_t)port);
+        snprintf(url.authority, sizeof url.authority, "%s:%u", url.host, (unsigned)url.port);
     *ret_url = url;
     return 0;
 }

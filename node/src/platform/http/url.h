@@ -9,6 +9,7 @@
 
 struct http_url {
     bool tls;
+    uint16_t port;
     char host[HTTP_HOST_MAX];           /* in lower case; an IPv6 address keeps its brackets */
     char authority[HTTP_AUTHORITY_MAX]; /* the Host header: the host, and the port unless it is the default */
     const char *rest;                   /* path and query, borrowed from the text; may be empty */

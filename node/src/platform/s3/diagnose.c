@@ -232,6 +232,12 @@ static void explain_response(const struct s3_request *request, const struct s3_o
     const struct s3_internal *internal = &request->internal;
     const enum s3_cause cause = request->error.cause;
     const char *specific = specific_explanation(request);
+
+    /* A store names its reason, except in the response to a HEAD. */
+    if (cause == S3_E_NO_PERMISSION && internal->answer.code[0] == '\0' &&
+        internal->http.response.may_be_from_proxy)
+        http_format(out, "the proxy may have refused, so check http_proxy and no_proxy; otherwise ");
+
     if (specific != NULL)
         http_format(out, "%s", specific);
     else if (cause == S3_E_WRONG_CREDENTIALS || cause == S3_E_EXPIRED || cause == S3_E_NO_PERMISSION)

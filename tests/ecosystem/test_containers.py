@@ -42,7 +42,7 @@ def pods_of(stateful_set, key):
         name = f"{stateful_set['metadata']['name']}-{i}"
         settings = {one["name"]: one.get("value", name) for one in container["env"]}
         for setting, value in settings.items():
-            settings[setting] = value.replace("$(REMORA_NAME)", name).replace("0.0.0.0", podman.address_of(i))
+            settings[setting] = value.replace("$(REMORA_NAME)", name).replace("//*:", f"//{podman.address_of(i)}:")
         pods[f"{name}.{stateful_set['spec']['serviceName']}"] = {"image": "remora", "environment": settings, "volumes": [f"{key}:/etc/remora:ro"]}
     return pods
 

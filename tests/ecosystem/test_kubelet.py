@@ -146,7 +146,7 @@ def at_address(workload, founder, address, **commands):
     """A pod with a loopback address of its own, which finds the chart's voters by their DNS names."""
     spec = workload["spec"]["template"]["spec"]
     node = spec.get("initContainers", spec["containers"])[0]
-    environment = [dict(one, value=one["value"].replace("0.0.0.0", address).replace("$(POD_IP)", address)) if "value" in one else one
+    environment = [dict(one, value=one["value"].replace("*:", f"{address}:").replace("$(POD_IP)", address)) if "value" in one else one
                    for one in node["env"]]
     pod = pod_of(workload, founder, **commands)
     node.update(env=[*environment, {"name": "AWS_EC2_METADATA_DISABLED", "value": "true"}], ports=[])

@@ -2,6 +2,7 @@
 mapped. A distant cache does not wait for one connection after another."""
 # Labels: gate
 import os
+import socket
 import time
 import unittest
 
@@ -44,6 +45,29 @@ class Addresses(unittest.TestCase):
 
             exchange(cache, voters[0], "/after")
             exchange(voters[1], cache, "/back")
+
+    def test_the_settings_of_the_chart_work_with_either_family_and_with_both(self) -> None:
+        """Kubernetes substitutes a pod's address without brackets."""
+        for family in "IPv4", "both", "IPv6":
+            with self.subTest(family), networks.Network() as network:
+                (voter,) = network.founders(1, listen=f"*:{networks.PORT}")
+                pod = network.host("cache")
+                if family == "IPv4":
+                    for host in voter.host, pod:
+                        host.ip(f"address flush to {host.address6}")
+                elif family == "IPv6":
+                    network.only_ipv6()
+                address = pod.address if family == "IPv4" else pod.address6
+                cache = network.node(pod, "--metrics", f"*:{METRICS_PORT}", listen=f"*:{networks.PORT}",
+                                     advertise=f"{address}:{networks.PORT}")
+                networks.start([voter, cache])
+                voter.cli("volume", "create", "v")
+
+                exchange(cache, voter, "/up")
+                exchange(voter, cache, "/down")
+                with voter.host.inside():
+                    for port in networks.PORT, networks.PORT + 1, networks.PORT + 2, METRICS_PORT:
+                        socket.create_connection((address, port), remora.READY_S).close()
 
     def test_the_first_transfer_needs_no_name_server(self) -> None:
         with networks.Network() as network:

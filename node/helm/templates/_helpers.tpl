@@ -28,9 +28,9 @@ seccompProfile: { type: RuntimeDefault }
 {{/* Takes a list of the root context, the chart's settings and the user's, which win. toJson keeps large numbers exact. */}}
 {{- define "remora.environment" -}}
 {{- $metrics := (first .).Values.metrics }}
-{{- $settings := dict "listen" "tcp://0.0.0.0:7410" "key" "/etc/remora/cluster.key" "name" "$(POD_NAME)" }}
+{{- $settings := dict "listen" "tcp://*:7410" "key" "/etc/remora/cluster.key" "name" "$(POD_NAME)" }}
 {{- if $metrics.enabled }}
-{{- $_ := set $settings "metrics" (printf "0.0.0.0:%d" (int $metrics.port)) }}
+{{- $_ := set $settings "metrics" (printf "*:%d" (int $metrics.port)) }}
 {{- end -}}
 - { name: POD_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
 - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }

@@ -50,7 +50,7 @@ spec:
           image: registry.example/remora
           env:
             - { name: REMORA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: REMORA_LISTEN, value: "tcp://0.0.0.0:7410" }
+            - { name: REMORA_LISTEN, value: "tcp://*:7410" }
             - { name: REMORA_ADVERTISE, value: "tcp://$(REMORA_NAME).remora:7410" }
             - { name: REMORA_JOIN, value: "tcp://remora-0.remora:7410,tcp://remora-1.remora:7410,tcp://remora-2.remora:7410" }
             - { name: REMORA_EXPECT, value: "3" }

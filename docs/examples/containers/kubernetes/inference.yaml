@@ -26,7 +26,7 @@ spec:
           env:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: REMORA_NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
-            - { name: REMORA_LISTEN, value: "tcp://0.0.0.0:7410" }
+            - { name: REMORA_LISTEN, value: "tcp://*:7410" }
             - { name: REMORA_ADVERTISE, value: "tcp://$(POD_IP):7410" }
             - { name: REMORA_JOIN, value: "tcp://remora:7410" } # This name resolves to all founders.
             - { name: REMORA_KEY, value: /etc/remora/cluster.key }

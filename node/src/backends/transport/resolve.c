@@ -5,6 +5,7 @@
 
 #include "platform/process/loop.h"
 #include "platform/process/thread.h"
+#include "platform/process/wildcard.h"
 
 #include <arpa/inet.h>
 #include <assert.h>
@@ -158,8 +159,9 @@ int node_resolve_own(struct gossip_endpoint *endpoint)
     struct addrinfo *found;
     unsigned n;
     int code = REPLICA_E_INVALID;
-    if (strcmp(endpoint->host, "*") == 0 || node_resolve_is_numeric(endpoint) ||
-        if_nametoindex(endpoint->host) != 0)
+    if (strcmp(endpoint->host, "*") == 0)
+        strcpy(endpoint->host, node_wildcard_is_ipv6() ? "[::]" : "0.0.0.0");
+    if (node_resolve_is_numeric(endpoint) || if_nametoindex(endpoint->host) != 0)
         return 0;
     if (getaddrinfo(endpoint->host, NULL, &hints, &found) != 0)
         return REPLICA_E_NOTFOUND;

@@ -15,6 +15,7 @@
 #include "platform/process/text.h"
 #include "replica/error.h"
 
+#include <arpa/inet.h>
 #include <ctype.h>
 #include <errno.h>
 #include <limits.h>
@@ -502,6 +503,26 @@ static uint16_t read_mapped_port(const char **text)
     return port <= UINT16_MAX ? (uint16_t)port : 0;
 }
 
+/* Kubernetes writes a pod's address without brackets into tcp://$(POD_IP):7410. An endpoint always ends with its port, so that is
+ * not ambiguous. The result is returned to the caller; NULL: no memory. */
+static char *copy_with_brackets(const char *endpoint, size_t n)
+{
+    const size_t scheme_n = strlen(GOSSIP_ENDPOINT_SCHEME);
+    const char *colon = memrchr(endpoint, ':', n);
+    char host[INET6_ADDRSTRLEN] = "", *copy;
+    struct in6_addr address;
+
+    if (strncmp(endpoint, GOSSIP_ENDPOINT_SCHEME, scheme_n) == 0 && colon != NULL &&
+        colon >= endpoint + scheme_n)
+        snprintf(host, sizeof host, "%.*s", (int)(colon - endpoint) - (int)scheme_n, endpoint + scheme_n);
+    if (inet_pton(AF_INET6, host, &address) != 1)
+        return strndup(endpoint, n);
+
+    if (asprintf(&copy, GOSSIP_ENDPOINT_SCHEME "[%s]%.*s", host, (int)(endpoint + n - colon), colon) < 0)
+        return NULL;
+    return copy;
+}
+
 /* The value is "auto", tcp://HOST:CONTROL, or tcp://HOST:CONTROL,DATA,BULK. */
 static int set_advertise(struct node_config *config, const char *name, const char *value, char **ret_message)
 {
@@ -526,7 +547,7 @@ static int set_advertise(struct node_config *config, const char *name, const cha
                              "the public numbers of the --listen port and the next two",
                              name, value);
 
-    char *endpoint = strndup(value, endpoint_n);
+    char *endpoint = copy_with_brackets(value, endpoint_n);
     if (endpoint == NULL)
         return REPLICA_E_NOMEM;
     const int code = set_endpoint(&config->advertise, name, endpoint, ret_message);

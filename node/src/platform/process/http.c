@@ -3,6 +3,7 @@
 #include "platform/process/http_internal.h"
 
 #include "platform/process/port.h"
+#include "platform/process/wildcard.h"
 
 #include "replica/error.h"
 
@@ -42,6 +43,8 @@ static int resolve(const char *text, struct addrinfo **ret_address)
         return REPLICA_E_INVALID;
     if (strcmp(host, "localhost") == 0) /* the one name that needs no name server */
         strcpy(host, "127.0.0.1");
+    if (strcmp(host, "*") == 0)
+        strcpy(host, node_wildcard_is_ipv6() ? "::" : "0.0.0.0");
     return getaddrinfo(host, colon + 1, &hints, ret_address) == 0 ? 0 : REPLICA_E_INVALID;
 }
 

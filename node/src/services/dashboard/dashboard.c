@@ -119,7 +119,8 @@ static void write_url(const struct node_dashboard *dashboard, const char *secret
         assert(n < NODE_DASHBOARD_URL_MAX);
         return;
     }
-    if (strncmp(dashboard->address, "0.0.0.0:", 8) == 0 || strncmp(dashboard->address, "[::]:", 5) == 0)
+    if (strncmp(dashboard->address, "0.0.0.0:", 8) == 0 || strncmp(dashboard->address, "[::]:", 5) == 0 ||
+        strncmp(dashboard->address, "*:", 2) == 0)
         (void)gethostname(host, sizeof host - 1);
     if (host[0] == '\0')
         snprintf(host, sizeof host, "%.*s", (int)(port - dashboard->address), dashboard->address);

@@ -285,9 +285,9 @@ static void test_free_space(void **state)
 
 static void test_mapped_ports(void **state)
 {
-    static const char *const wrong[] = {"tcp://a:1,",        "tcp://a:1,2",   "tcp://a:1,2,3,4",
-                                        "tcp://a:1,0,3",     "tcp://a:1,2,2", "tcp://a:1,2,-3",
-                                        "tcp://a:1,2,65536", "tcp://a,2,3"};
+    static const char *const wrong[] = {
+        "tcp://a:1,",     "tcp://a:1,2",       "tcp://a:1,2,3,4", "tcp://a:1,0,3", "tcp://a:1,2,2",
+        "tcp://a:1,2,-3", "tcp://a:1,2,65536", "tcp://a,2,3",     "tcp://fd00::2", "tcp://"};
     struct node_config config;
     char *message = NULL;
     (void)state;
@@ -297,6 +297,10 @@ static void test_mapped_ports(void **state)
     assert_string_equal(config.advertise, "tcp://[::1]:31007");
     assert_int_equal(config.mapped_data_port, 30412);
     assert_int_equal(config.mapped_bulk_port, 65535);
+
+    /* Kubernetes substitutes a pod's address in this way. */
+    assert_int_equal(node_config_set(&config, "advertise", "tcp://fd00::2:7410,1,2", &message), 0);
+    assert_string_equal(config.advertise, "tcp://[fd00::2]:7410");
 
     assert_int_equal(node_config_set(&config, "advertise", "tcp://a:7410", &message), 0);
     assert_int_equal(config.mapped_data_port + config.mapped_bulk_port, 0);

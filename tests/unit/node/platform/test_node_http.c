@@ -10,8 +10,8 @@
 
 static void test_addresses(void **state)
 {
-    static const char *const GOOD[] = {"127.0.0.1:7412", "0.0.0.0:1", "[::1]:65535", "[fe80::1]:80",
-                                       "localhost:7412"};
+    static const char *const GOOD[] = {"127.0.0.1:7412", "0.0.0.0:1",      "[::1]:65535",
+                                       "[fe80::1]:80",   "localhost:7412", "*:7412"};
     static const char *const BAD[] = {
         "",
         ":7412",

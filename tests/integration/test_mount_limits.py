@@ -90,6 +90,31 @@ class Descriptors(unittest.TestCase):
                     self.assertEqual(api.call("fs.read", view=view, path=str(i), handle=handle, offset=0, length=9)["data"], b" " * 9)
                 self.check_others()
 
+    def test_shares_that_are_all_used_at_once_refuse_new_work_and_break_none(self):
+        for i in range(DESCRIPTORS // 4):
+            write(f"{self.other}/{i}", b"r" * LARGE)
+        self.node.cli("commit", self.other)
+        for i in range(3, DESCRIPTORS // 16):
+            self.node.cli("mount", "v", f"{self.top}-{i}", "--read-only")
+
+        with contextlib.ExitStack() as stack:
+            # These files need their descriptors only later.
+            logs = [stack.enter_context(open(f"{self.top}/log{i}", "ab", buffering=0)) for i in range(8)]
+            n = self.open_until_refused(stack, "a", "wb")
+            self.assertGreater(n, 0)
+            refusal = self.node.cli("mount", "v", f"{self.top}-last", check=5).stderr
+            self.assertIn(b"too many open files", refusal)
+
+            for i in range(DESCRIPTORS // 4):
+                self.assertEqual(stack.enter_context(open(f"{self.other}/{i}", "rb")).read(), b"r" * LARGE)
+            for log in logs:
+                log.write(b"l" * LARGE)
+            self.node.cli("commit", self.top)
+
+        self.assertEqual(self.node.cli("cat", "v", "/log7").stdout, b"l" * LARGE)
+        self.assertEqual(self.node.cli("cat", "v", f"/a{n - 1}").stdout, b"%*d" % (LARGE, n - 1))
+        self.check_others()
+
     def test_a_client_that_does_not_collect_its_descriptors(self):
         self.node.cli("put", "v", "-", "/f", input=b"f" * LARGE)
         with self.node.api() as api:

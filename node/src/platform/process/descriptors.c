@@ -21,6 +21,8 @@
 /* From here on no new app may come in, either. The rest is for the store, and for what connected apps send: up to
  * 64 at once before their connection is looked at. */
 #define NO_APPS 14
+/* Drafts get none from here on (replica/disk_posix.h). */
+#define NO_DRAFTS 15
 
 /* Mounts and their files do not count against these thresholds. They raise the ones for peers by at most this much of the
  * process's limit. */
@@ -46,9 +48,16 @@ static rlim_t limit(void)
     return replica_min(process_limit(), NODE_DESCRIPTORS_MAX);
 }
 
+/* The file of a place opens its descriptors only at some write, and that write must not fail. So each place keeps one free. */
+static rlim_t before_promised(unsigned sixteenths)
+{
+    return replica_excess(process_limit() / 16 * sixteenths, places);
+}
+
 static rlim_t threshold(unsigned sixteenths)
 {
-    const rlim_t ceiling = process_limit() / 16 * replica_min(sixteenths + RAISED, NO_APPS);
+    const rlim_t ceiling = replica_min(process_limit() / 16 * replica_min(sixteenths + RAISED, NO_APPS),
+                                       before_promised(NO_DRAFTS));
     return replica_min(limit() / 16 * sixteenths + 2 * places + MOUNT_DESCRIPTORS * mounts, ceiling);
 }
 
@@ -106,6 +115,13 @@ static int next_free(void)
 bool node_descriptors_are_free(void)
 {
     return is_below(next_free(), FREE_AGAIN);
+}
+
+/* This ends a sixteenth before apps are refused, so that `remora commit` and `remora umount` can still make room. */
+bool node_descriptors_admit_work(void)
+{
+    const int fd = next_free();
+    return fd >= 0 && (rlim_t)fd + MOUNT_DESCRIPTORS < before_promised(NO_APPS);
 }
 
 bool node_descriptors_are_left(void)

@@ -1,6 +1,7 @@
 /* descriptors: how many files and connections the process may have open, and who goes without when they run
- * short: first peers that want in, then apps; what is left is for the store, and for links of our own. Mounts,
- * their open files and unread replies have shares of their own. Any thread.
+ * short: first peers that want in, then apps, mounts and their writable files; what is left is for the store, and for
+ * links of our own. Mounts, their open files and unread replies also have shares, which add up to more than the limit.
+ * Any thread.
  *
  * The kernel gives the lowest number that is free: so the number of a new descriptor tells how many are
  * taken, whoever has them. */
@@ -32,6 +33,8 @@ size_t node_descriptors_left_for_apps(int fd); /* including that one */
 int node_descriptors_backlog(void);
 /* Whether so many are free again that peers may come in. */
 bool node_descriptors_are_free(void);
+/* Whether a new mount or place leaves enough for the work that has begun. */
+bool node_descriptors_admit_work(void);
 /* Whether any is, apart from the store's reserve (replica/disk_posix.h). */
 bool node_descriptors_are_left(void);
 

@@ -7,9 +7,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-/* Readers keep at most this many handles, and this part of the disk's. Further readers open their file for each read. */
-#define READER_HANDLES_MAX   1024
-#define READER_HANDLES_SHARE 16
+/* Readers keep at most this many handles. Further readers open their file for each read. */
+#define READER_HANDLES_MAX 1024
 
 struct replica_contents_reader {
     struct store *store;
@@ -206,10 +205,11 @@ static int read_by_map(struct replica_contents_reader *reader, void *data, size_
     pthread_mutex_unlock(&store->lock);
     if (rv != 0)
         return rv;
+
+    const uint64_t kept = store->reader_handles;
     set_handle(reader, handle, epoch);
     rv = read_directly(reader, data, n, offset);
-    if (store->reader_handles >
-        replica_min(store->disk->ops->handles_max(store->disk) / READER_HANDLES_SHARE, READER_HANDLES_MAX))
+    if (kept >= READER_HANDLES_MAX || !store_file_may_keep(store, handle, kept))
         replica_contents_reader_rest(reader);
     return rv == 0 ? 0 : read_by_map(reader, data, n, offset, false);
 }

@@ -439,6 +439,8 @@ void store_file_path(uint64_t file, char ret_path[STORE_PATH_MAX]);
 void store_file_directory(uint64_t file, char ret_path[STORE_PATH_MAX]);
 /* Errors: those of the disk; DENIED (for writing: the file has a second name). */
 int store_file_open(struct store *store, uint64_t file, enum replica_disk_mode mode, int *ret_handle);
+/* Whether a handle that only saves work may stay open, beside `kept` others of its kind. */
+bool store_file_may_keep(struct store *store, int handle, uint64_t kept);
 int store_file_status(struct store *store, uint64_t file, struct replica_disk_status *ret_status);
 int store_file_sync_path(struct store *store, const char *path);
 /* Creates a file of that size, or links the one at `from` if that is not NULL. */

@@ -15,7 +15,6 @@
 #include <stdlib.h>
 
 #define REPORT_US    100000 /* of writeback, between reports of progress */
-#define HANDLES_PART 16     /* Deferred contents keep at most this part of the process's descriptors. */
 #define NO_HANDLE    (-1)
 
 struct store_deferred {
@@ -47,6 +46,20 @@ static bool should_defer(struct store *store, const struct store_item *item, boo
     return false;
 }
 
+static void keep_handle(struct store *store, struct store_deferred *deferred)
+{
+    int handle;
+    if (store_file_open(store, deferred->file, REPLICA_DISK_READ, &handle) != 0)
+        return;
+
+    if (!store_file_may_keep(store, handle, store->deferrals.handles)) {
+        store->disk->ops->close(store->disk, handle);
+        return;
+    }
+    deferred->handle = handle;
+    store->deferrals.handles++;
+}
+
 void store_deferred_add(struct store *store, struct store_item *item, const struct store_item *base)
 {
     struct store_deferrals *deferrals = &store->deferrals;
@@ -64,9 +77,7 @@ void store_deferred_add(struct store *store, struct store_item *item, const stru
 
     *deferred = (struct store_deferred){
         .item = item, .id = item->id, .file = item->head.own, .handle = NO_HANDLE, .follows = follows};
-    if (deferrals->handles < store->disk->ops->handles_max(store->disk) / HANDLES_PART &&
-        store_file_open(store, deferred->file, REPLICA_DISK_READ, &deferred->handle) == 0)
-        deferrals->handles++;
+    keep_handle(store, deferred);
 
     item->deferred = deferred;
     replica_list_remove(&store->filled, &item->filled_link);

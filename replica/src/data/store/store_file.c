@@ -10,6 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define KEPT_HANDLES_SHARE 16 /* of the disk's handles, for each kind of user */
+
 #define FILE_NUMBERS 3
 #define BLOCK_SIZE   4096 /* of the usual file systems */
 
@@ -44,6 +46,14 @@ int store_file_open(struct store *store, uint64_t file, enum replica_disk_mode m
         return 0;
     disk->ops->close(disk, *ret_handle);
     return rv != 0 ? rv : REPLICA_E_DENIED;
+}
+
+/* A disk gives out the lowest free number, so a high one shows that handles are running short. */
+bool store_file_may_keep(struct store *store, int handle, uint64_t kept)
+{
+    const uint64_t max = store->disk->ops->handles_max(store->disk);
+
+    return kept < max / KEPT_HANDLES_SHARE && (uint64_t)handle < max / 2;
 }
 
 int store_file_status(struct store *store, uint64_t file, struct replica_disk_status *ret_status)

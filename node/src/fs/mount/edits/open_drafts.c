@@ -64,7 +64,8 @@ int mount_open_drafts_admit(struct node_mount *mount, const struct mount_inode *
     pthread_mutex_lock(&mount->inodes.lock);
     const pid_t program = needs_place(inode, is_writer) ? find_program(drafts, thread) : thread;
     const size_t places = drafts->places;
-    const bool is_refused = needs_place(inode, is_writer) && !has_share(drafts, program);
+    const bool is_refused =
+        needs_place(inode, is_writer) && !(has_share(drafts, program) && node_descriptors_admit_work());
     const bool logs = is_refused && node_now_ms() >= drafts->quiet_until_ms;
     if (logs)
         drafts->quiet_until_ms = node_now_ms() + LOG_MS;

@@ -2,7 +2,7 @@
  *
  * Such a file can need descriptors of the node at any write, so it takes a *place* (process/descriptors.h) from its open
  * until its last close. Other files need none. An open is refused before it changes anything, if its program or its
- * mount has used up its share of the places (replica/fair_share.h).
+ * mount has used up its share of the places (replica/fair_share.h), or if other work has taken the descriptors.
  *
  * Any thread. */
 #ifndef NODE_MOUNT_OPEN_DRAFTS_H

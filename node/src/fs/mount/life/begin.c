@@ -483,6 +483,12 @@ static int check(struct node_mount *mount, bool exists)
                      : "");
         return REPLICA_E_NOSPACE;
     }
+    if (!node_descriptors_admit_work()) {
+        snprintf(mount->message, sizeof mount->message,
+                 "%s: the node has too many open files; close some, or raise its limit (LimitNOFILE)",
+                 mount->path);
+        return REPLICA_E_NOSPACE;
+    }
     if (!has_share(mount)) {
         snprintf(mount->message, sizeof mount->message,
                  "%s: this user has its share of the node's %zu mounts; unmount some", mount->path,

@@ -367,6 +367,7 @@ class Node:
         self.arguments = arguments
         self.environment = environment or {}
         self.program = REMORA
+        self.free_space = "0"  # None: the node's default
         self.socket = os.path.join(directory, name + ".sock")
         self.data = os.path.join(directory, name)
         self.log = os.path.join(directory, name + ".log")
@@ -374,8 +375,9 @@ class Node:
         directories.setdefault(directory, []).append(self)
 
     def command(self):
+        free_space = [] if self.free_space is None else ["--free-space", self.free_space]
         return [self.program, "node", "--data", self.data, "--socket", self.socket, "--listen", self.endpoint, "--name", self.name,
-                "--free-space", "0", *self.arguments]
+                *free_space, *self.arguments]
 
     def start(self, wait=True, prefix=()):
         if self.process is not None and self.process.poll() in CRASHES:

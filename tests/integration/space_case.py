@@ -16,8 +16,8 @@ needs_disks = unittest.skipIf(REFUSED, REFUSED)
 class SpaceTest(unittest.TestCase):
     """A voter with volume v, and a cache."""
 
-    def start(self, sizes, *arguments, disk_mib=None):
-        """sizes: of the volume's files, by name. On a disk of its own, the cache has the default --free-space of 5 %."""
+    def start(self, sizes, *arguments, disk_mib=None, has_free_space=True):
+        """sizes: of the volume's files, by name. On a disk of its own, the cache has a --free-space of 5 %, or none."""
         if disk_mib is not None:
             parent = tempfile.mkdtemp(prefix="remora-disk-")
             self.addCleanup(shutil.rmtree, parent)
@@ -31,7 +31,7 @@ class SpaceTest(unittest.TestCase):
         self.cache = cluster.add("cache", *arguments)
         if disk_mib is not None:
             self.cache.data = os.path.join(self.disk.path, "data")
-            self.cache.arguments += ["--free-space", str(disk_mib * MIB // 20)]
+            self.cache.free_space = str(disk_mib * MIB // 20) if has_free_space else None
         self.cache.start().wait_cluster()
 
     def tree(self, name, files):

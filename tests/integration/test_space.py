@@ -128,6 +128,31 @@ sys.stdout.buffer.write(b"".join([*volume.read_file("new"), first, *pieces]))
 
 
 @needs_disks
+class DefaultFreeSpace(SpaceTest):
+    def setUp(self):
+        self.start({f"f{i}": 6 * MIB for i in range(13)}, disk_mib=100, has_free_space=False)
+
+    def test_a_fifth_stays_free_but_a_pin_may_take_it(self):
+        self.read_all()
+        remora.wait_for("a fifth is free", lambda: self.disk.free() >= 20 * MIB)
+        self.assertGreater(self.cache.taken("contents"), 60 * MIB)
+
+        self.cache.cli("pin", "v", "/t", "--wait")
+        self.assertLess(self.disk.free(), 20 * MIB)
+        self.cache.cli("unpin", "v", "/t")
+        remora.wait_for("a fifth is free again", lambda: self.disk.free() >= 20 * MIB)
+
+    def test_a_cache_on_a_fuller_disk_keeps_a_working_minimum(self):
+        write(f"{self.disk.path}/other", bytes(72 * MIB))
+        self.read_all()
+        self.wait_until_within(9 * MIB)
+        self.assertGreater(self.cache.taken("contents"), 4 * MIB)
+
+        self.cache.cli("put", "v", "-", "/checkpoint", input=(checkpoint := os.urandom(12 * MIB)))
+        self.assert_committed("/checkpoint", checkpoint)
+
+
+@needs_disks
 class Reopening(SpaceTest):
     """Another program takes the whole disk with the reserve, and never frees anything. So the store fails, evicts, and is
     reopened, which ends all connections."""

@@ -27,6 +27,8 @@ bool gossip_cache_counts_toward_quota(const struct gossip_peer *peer,
 bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct replica_id *view);
 
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer);
+/* The pinned data that eviction has met so far. */
+uint64_t gossip_cache_pinned_bytes(const struct gossip_peer *peer);
 
 /* Whether this node votes for a volume that references the content, and need not keep it because the bucket has it. */
 bool gossip_cache_is_left_to_bucket(const struct gossip_peer *peer, const struct replica_content_id *content);

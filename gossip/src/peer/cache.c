@@ -43,6 +43,11 @@ struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer)
                                         peer->retention.evict.progress};
 }
 
+uint64_t gossip_cache_pinned_bytes(const struct gossip_peer *peer)
+{
+    return peer->retention.usage.cache.table.lists[CACHE_PINNED].bytes;
+}
+
 void gossip_cache_note_read(struct gossip_peer *peer, const struct gossip_cache_read *read, uint64_t now_ms)
 {
     retention_usage_read(&peer->retention, read, now_ms);

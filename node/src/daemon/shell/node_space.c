@@ -9,11 +9,13 @@
  * Each state ends by itself when there is space again. */
 #include "daemon/shell/node_internal.h"
 #include "platform/process/descriptors.h"
+#include "platform/process/disk_space.h"
 
 #include "gossip/cache.h"
 #include "replica/contents_buffer.h"
 #include "replica/contents_files.h"
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <dirent.h>
@@ -29,6 +31,8 @@
 /* That opening the databases takes besides their logs: descriptors, manifests. */
 #define REOPEN_SPACE (2 * MIB)
 #define WATCH_MS     10 /* between measurements while the node is busy */
+/* By default, a cache evicts until this part of its disk is free. Other programs can write in bursts faster than it evicts. */
+#define WANTED_FREE_PART 5
 
 /* On a worker: some file systems can only reserve space by writing zeros. */
 struct reserve_job {
@@ -150,6 +154,18 @@ struct replica_space node_space_update(struct node *node)
     return space;
 }
 
+/* --free-space says exactly what the user wants free. Where the memory limit bounds a tmpfs, its size means nothing. */
+static uint64_t choose_wanted_free(const struct node *node)
+{
+    const struct node_config *config = node->config;
+    struct disk_space disk;
+
+    if (config->free_space != NODE_FREE_SPACE_DEFAULT || !disk_space_of_file(node->store->directory, &disk) ||
+        disk.is_memory_bound)
+        return 0;
+    return disk.size / WANTED_FREE_PART;
+}
+
 /* Makes the reserve if there is none: this is the first start, or an earlier one had to let go of it. */
 int node_space_init(struct node *node)
 {
@@ -165,6 +181,7 @@ int node_space_init(struct node *node)
     capacity = node_space_measure(node);
     node->capacity_told = capacity.free;
     node->space.target = capacity.target;
+    node->space.wanted_free = choose_wanted_free(node);
     return 0;
 }
 
@@ -285,6 +302,24 @@ static bool changed_much(uint64_t before, uint64_t after)
     return (after > before ? after - before : before - after) > before / 8;
 }
 
+/* The size to which the peer evicts in the background. Claims and warms still get all the space above the floor. */
+static uint64_t choose_target(struct node *node, const struct replica_space *space)
+{
+    const uint64_t target = replica_space_target(space), wanted_free = node->space.wanted_free;
+    if (wanted_free == 0 || node_votes(node))
+        return target;
+
+    const uint64_t usable = replica_space_disk_limit(space);
+    const uint64_t leaving_free = excess(usable + space->floor, wanted_free);
+
+    /* If other programs or pins fill the disk anyway, an empty cache would only fetch each chunk again and again. So it keeps
+     * a tenth of the disk, or half of what is left. */
+    const uint64_t staying = node->uncommitted.stored + gossip_cache_pinned_bytes(node->peer);
+    const uint64_t working = staying + replica_min(wanted_free, excess(usable, staying)) / 2;
+
+    return replica_min(target, replica_max(leaving_free, working));
+}
+
 /* The peer passes capacity_told on to other nodes if it has changed. */
 static void tell_peer(struct node *node, uint64_t target)
 {
@@ -299,10 +334,11 @@ static void tell_peer(struct node *node, uint64_t target)
 static void tell_others(struct node *node)
 {
     const struct node_capacity capacity = node_space_measure(node);
+    const struct replica_space space = read_ledger(node);
     node->capacity_told_ms = node_now_ms();
     node->capacity_told = capacity.free;
     node->space.full.is_told = node_full_is_full(node, &capacity);
-    tell_peer(node, capacity.target);
+    tell_peer(node, choose_target(node, &space));
 }
 
 /* The target moves with every write to the disk. That matters only if the old or the new one makes the peer evict. */
@@ -313,7 +349,7 @@ static void update_target(void *context)
     if (node->ending)
         return;
     const struct replica_space space = node_space_update(node);
-    const uint64_t target = replica_space_target(&space), held = replica_space_held(&space);
+    const uint64_t target = choose_target(node, &space), held = replica_space_held(&space);
     if (target != node->space.target && (held > target || held > node->space.target))
         tell_peer(node, target);
     if (replica_space_is_low_on_inodes(&space) && space.releasing > 0)
@@ -333,7 +369,9 @@ void node_space_watch(struct node *node)
 
 void node_space_tell_target(struct node *node)
 {
-    node->space.target = node_space_measure(node).target;
+    const struct replica_space space = read_ledger(node);
+
+    node->space.target = choose_target(node, &space);
     gossip_cache_set_limit(node->peer, node->space.target, node_space_limit(node->config, node_votes(node)));
 }
 

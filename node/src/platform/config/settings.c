@@ -79,14 +79,13 @@ static const struct setting SETTINGS[] = {
      "maximum file data on a storage node; further writes fail with exit 5 (default 0: the whole disk)"},
     {"cache-size", BYTES, AT(cache_size), 0, 0, "SIZE",
      "maximum file data on a cache; on a storage node, maximum cached data, in addition to --capacity "
-     "(default 0: the whole disk)"},
+     "(default 0: only the disk limits it)"},
     {"cache-group", LABEL, AT(cache_group), 0, GOSSIP_GROUP_MAX, "NAME",
      "nodes with the same name divide cached data among them, and read from each other before they ask a "
      "storage node (default: none)"},
     {"free-space", FREE_SPACE, AT(free_space), 0, 99, "SIZE",
      "disk space to keep free, such as 10G or 15%; below it, writes fail with exit 5 (default: 1 GiB or 5% "
-     "of the disk, "
-     "whichever is smaller)"},
+     "of the disk, whichever is smaller, and a cache evicts until a fifth of the disk is free)"},
     {"history", DAYS, AT(history_days), 0, HISTORY_DAYS_MAX, "DAYS",
      "the longest time for which overwritten and deleted versions are kept (default 7). If this is set, "
      "versions beyond --history-share expire after an hour instead of a day; `remora volume set --history` "

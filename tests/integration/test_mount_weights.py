@@ -19,6 +19,7 @@ import remora
 from file_calls import read
 from mounting import FUSE, cached_pages, mounted, needs_passthrough
 from processes import paused
+from releases import PREVIOUS, needs_previous
 
 MIB = 1 << 20
 LARGE = 16 * MIB
@@ -40,9 +41,11 @@ class Case(unittest.TestCase):
         cls.voter.cli("tag", "v", "live")
         cls.caches = 0
 
-    def mount(self, *options, volume="v@live", settings=(), prefix=()):
+    def mount(self, *options, volume="v@live", settings=(), prefix=(), program=remora.REMORA):
         type(self).caches += 1
-        self.cache = self.cluster.add(f"cache{self.caches}", *settings).start(prefix=list(prefix))
+        self.cache = self.cluster.add(f"cache{self.caches}", *settings)
+        self.cache.program = program
+        self.cache.start(prefix=list(prefix))
         self.addCleanup(shutil.rmtree, self.cache.data)
         self.addCleanup(self.cache.kill)
         self.cache.wait_cluster()
@@ -123,6 +126,19 @@ class Passthrough(Case):
         self.restart()  # A start ends the checks on which passthrough rests.
         self.assertTrue(read(path) == self.data["table"])
         self.assertTrue(self.has_passthrough(self.open("table"), self.data["table"]))
+
+    @needs_previous
+    def test_both_ids_that_the_previous_release_has_given_a_file_outlast_the_upgrade(self):
+        self.mount(settings=["--keep-mounts"], program=PREVIOUS)
+        data, cold = self.data["table"], self.open("table")
+        self.cache.cli("warm", "v", "table", "--wait")
+        later = self.open("table")
+        self.assertTrue(self.has_passthrough(later, data))
+
+        self.cache.program = remora.REMORA
+        self.restart(signal.SIGTERM)
+        paths = [f"/proc/self/fd/{cold.fileno()}", f"/proc/self/fd/{later.fileno()}", "table"]
+        self.assertEqual([self.has_passthrough(self.open(path), data) for path in paths], [False, True, False])
 
     @remora.full("it waits for releases to expire")
     def test_a_mapping_without_a_descriptor_keeps_its_release(self):

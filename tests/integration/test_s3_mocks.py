@@ -183,6 +183,11 @@ class Http(MockTest):
                 self.assertEqual((code, report["probes"][0]["cause"]), (3, "unavailable"))
                 self.assertIn(words, errors)
 
+    def test_a_refusal_without_a_reason_names_the_proxy(self):
+        proxy = self.mock(in_turn((403, {}, b"<html>Forbidden</html>")))
+        _, _, errors = buckets.check("s3://bucket", environment(self.server.url, http_proxy=proxy.url))
+        self.assertIn("the proxy may have refused", errors)
+
     def test_requests_are_cancelled_in_every_stage(self):
         self.server.respond = lambda request: (503, {"Retry-After": "60"}, b"") if "delayed" in request.target else None
         client, body = self.client({"connections": 3}), source(self.at, bytes(1 << 20))

@@ -208,9 +208,9 @@ struct node_shed {
 
 struct node_space {
     enum replica_space_level level;
-    uint64_t updated_ms; /* When node_space_update last ran. */
-    uint64_t watched_ms; /* When node_space_watch last measured. */
-    uint64_t target;     /* The size that the peer was last told to evict down to. */
+    uint64_t updated_ms;  /* When node_space_update last ran. */
+    uint64_t watched_ms;  /* When node_space_watch last measured. */
+    uint64_t target;      /* The size that the peer was last told to evict down to. */
     uint64_t wanted_free; /* A cache evicts for this much free disk space, but refuses nothing for it. */
     bool is_watch_posted;
     struct node_post watch;

@@ -14,8 +14,8 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#define REPORT_US    100000 /* of writeback, between reports of progress */
-#define NO_HANDLE    (-1)
+#define REPORT_US 100000 /* of writeback, between reports of progress */
+#define NO_HANDLE (-1)
 
 struct store_deferred {
     struct replica_link link;

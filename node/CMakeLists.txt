@@ -45,7 +45,7 @@ if(FUSE_FOUND)
   target_include_directories(remora_node SYSTEM PUBLIC ${FUSE_INCLUDEDIR}) # or <fuse3/…> would be the system's, which may be older
 endif()
 
-# `remora up --system` installs the package's units, also from a wheel or an archive.
+# `remora up --system` installs the package's units and AppArmor profile, also from a wheel or an archive.
 function(read_as_characters file variable)
   set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${file})
   file(READ ${file} bytes HEX)
@@ -54,6 +54,7 @@ function(read_as_characters file variable)
 endfunction()
 read_as_characters(debian/remora.service NODE_UNIT)
 read_as_characters(debian/remora-mountd.service HELPER_UNIT)
+read_as_characters(debian/remora-run PROFILE)
 configure_file(debian/units.c.in units.c @ONLY)
 
 add_library(remora_cli STATIC ${CLI_SOURCES} ${CMAKE_CURRENT_BINARY_DIR}/units.c)

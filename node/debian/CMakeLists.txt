@@ -10,6 +10,7 @@ install(FILES ${EACH_HAS} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/remora COMPON
 install(FILES ${EACH_HAS} DESTINATION ${CMAKE_INSTALL_DATADIR}/doc/libremora-client-dev COMPONENT development EXCLUDE_FROM_ALL)
 install(FILES node.conf DESTINATION /etc/remora COMPONENT remora EXCLUDE_FROM_ALL)
 install(FILES remora.service remora-mountd.service DESTINATION lib/systemd/system COMPONENT remora EXCLUDE_FROM_ALL)
+install(FILES remora-run DESTINATION ${CMAKE_INSTALL_DATADIR}/remora/apparmor COMPONENT remora EXCLUDE_FROM_ALL)
 # The command is also the helper of mount(8), and the generator that orders its mounts.
 file(CREATE_LINK /usr/bin/remora ${CMAKE_CURRENT_BINARY_DIR}/mount.remora SYMBOLIC)
 file(CREATE_LINK /usr/bin/remora ${CMAKE_CURRENT_BINARY_DIR}/remora-generator SYMBOLIC)

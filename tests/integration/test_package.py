@@ -26,7 +26,10 @@ SCRIPT = """
 export HOME=/root PS4='+ $(date +%T) '
 names() { find /etc /usr /var /run -xdev -path /var/tmp -prune -o -name '*remora*' -print; }
 names >/test/before                                  # what the machine had under such a name is not the package's
+install -D /dev/null /etc/apparmor.d/abi/4.0         # as on Ubuntu 24.04, but with a parser that only records its calls
+printf '#!/bin/sh\\ntest -s "$2" && echo "$1" >>/test/parsed' | install /dev/stdin /usr/sbin/apparmor_parser
 dpkg --no-triggers -i /test/remora_*.deb
+grep -x -e --replace /test/parsed
 [ "$(systemctl is-active remora)" = inactive ]      # its first start is for people to decide
 systemd-analyze verify --man=no remora.service remora-mountd.service
 systemctl start remora                               # returns once the API answers
@@ -114,8 +117,10 @@ systemctl start remora
 remora stat v /doc/copyright
 
 echo 'zone = by-hand' >>/etc/remora/node.conf
+rm /etc/apparmor.d/remora-run
 remora up --system --allow 'all=*:ro'                # It takes over the package's service, with its data and settings.
 [ ! -e /usr/local/lib/remora ]
+cmp /etc/apparmor.d/remora-run /usr/share/remora/apparmor/remora-run
 remora cluster members | grep by-hand
 as_nobody() { setpriv --reuid=nobody --regid=nogroup --clear-groups --reset-env "$@"; }
 as_nobody remora stat v /doc/copyright
@@ -123,11 +128,13 @@ as_nobody python3 -c 'import remora; print(remora.Volume.from_name("v").listdir(
 dpkg --no-triggers -i /test/remora_*.deb
 as_nobody remora stat v /doc/copyright
 remora down --uninstall
+[ -e /etc/apparmor.d/remora-run ]
 rm -r /etc/remora/up
 systemctl start remora
 remora stat v /doc/copyright
 dpkg --no-triggers -P remora
 names | diff /test/before -
+[ "$(tail -n 1 /test/parsed)" = --remove ]
 """
 
 # The copy is an overlay over / without what is mounted below it; writes go to memory. None of the machine's own services is started.

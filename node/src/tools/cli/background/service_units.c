@@ -19,6 +19,9 @@
 #define HELPER_DROP_INS "/etc/systemd/system/" BACKGROUND_SERVICE_HELPER_UNIT ".d"
 #define HELPER_DROP_IN  HELPER_DROP_INS "/10-up.conf"
 
+#define PROFILE     "/etc/apparmor.d/remora-run"
+#define PROFILE_ABI "/etc/apparmor.d/abi/4.0"
+
 #define HEADER                                                                                               \
     "# `remora up` rewrites this file. Pass options to that command, and use `systemctl edit` for the "      \
     "rest.\n"
@@ -138,6 +141,29 @@ static int write_units(bool *is_changed)
     return write_text(HELPER_UNIT, BACKGROUND_SERVICE_UNITS_HELPER, is_changed);
 }
 
+/* A failure is ignored, because a container cannot load profiles, and `remora run` says what it lacks. */
+static void tell_apparmor(const char *action)
+{
+    struct replica_buffer output = {0};
+
+    (void)background_service_host_ask(COMMAND("apparmor_parser", action, PROFILE), &output);
+    replica_buffer_close(&output);
+}
+
+/* Before version 4, AppArmor restricts no namespaces, and would fail on this profile. The node needs no restart. */
+static int install_profile(void)
+{
+    bool is_changed = false;
+
+    if (access(PROFILE_ABI, F_OK) != 0)
+        return 0;
+
+    const int code = write_text(PROFILE, BACKGROUND_SERVICE_UNITS_PROFILE, &is_changed);
+    if (is_changed)
+        tell_apparmor("--replace");
+    return code;
+}
+
 int background_service_units_install(const struct background_state *state,
                                      const struct background_options *options, bool *is_changed)
 {
@@ -148,6 +174,10 @@ int background_service_units_install(const struct background_state *state,
         return code;
 
     code = write_helper_drop_in(&is_outdated);
+    if (code != 0)
+        return code;
+
+    code = install_profile();
     if (code != 0)
         return code;
 
@@ -166,6 +196,12 @@ int background_service_units_remove(void)
         COMMAND("rm", "-f", NODE_UNIT, HELPER_UNIT, HELPER_DROP_IN, SOCKET_PATH_SERVICE_FILE));
     if (code != 0)
         return code;
+
+    /* The package's command needs the profile without the service too. */
+    if (!background_service_programs_are_packaged() && access(PROFILE, F_OK) == 0) {
+        tell_apparmor("--remove");
+        (void)unlink(PROFILE);
+    }
 
     (void)rmdir(NODE_DROP_INS);
     (void)rmdir(HELPER_DROP_INS);

@@ -1,4 +1,4 @@
-/* service_units: the files that systemd reads. The units are those of node/debian, unchanged. A drop-in for
+/* service_units: the files that systemd and AppArmor read. The units are those of node/debian, unchanged. A drop-in for
  * each names the programs, and that of the node has its options. An operator's `systemctl edit` comes later
  * in the order of drop-ins, and so overrides them. */
 #ifndef CLI_BACKGROUND_SERVICE_UNITS_H
@@ -6,9 +6,10 @@
 
 #include "tools/cli/background/state.h"
 
-/* The texts of the units. The build generates them (node/CMakeLists.txt). */
+/* The texts of the units and of the profile. The build generates them (node/CMakeLists.txt). */
 extern const char BACKGROUND_SERVICE_UNITS_NODE[];
 extern const char BACKGROUND_SERVICE_UNITS_HELPER[];
+extern const char BACKGROUND_SERVICE_UNITS_PROFILE[];
 
 /* Brings the files up to date, and has systemd read them. It sets *is_changed if any was replaced. */
 int background_service_units_install(const struct background_state *state,

@@ -19,8 +19,8 @@ static const struct restriction {
     {"user.max_user_namespaces", 0, "an administrator can raise it with sysctl"},
     {"kernel.unprivileged_userns_clone", 0, "an administrator can set it to 1 with sysctl"},
     {"kernel.apparmor_restrict_unprivileged_userns", 1,
-     "an administrator can give `remora` an AppArmor profile with the rule `userns`, or set it to 0 with "
-     "sysctl"},
+     "use the `remora` of the Debian package or of `remora up --system`, which install an AppArmor profile "
+     "for it; docs/guides/install.md has one for other paths"},
 };
 
 static bool is_restricted_by(const struct restriction *restriction)

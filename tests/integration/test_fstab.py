@@ -293,8 +293,11 @@ class Containers(Host):
         for command in "remora down", "remora umount /srv/work":
             self.assertIn(f"(process {job}), which has a private copy", self.sh(command, check=6))
 
-        # A command within a job does not take the host for another job.
+        self.assertIn(f"(process {job}) has a disconnected copy of /srv/work", self.sh("remora down --force; remora up; remora status", check=1))
         self.sh(f"kill {job}")
+        self.machine.wait_for("remora status")
+
+        # A command within a job does not take the host for another job.
         self.machine.wait_for("unshare --mount remora down")
 
     def test_a_line_is_mounted_again_while_a_job_keeps_its_previous_mount(self):

@@ -6,6 +6,7 @@
 #include "platform/process/quote.h"
 #include "tools/cli/fstab/lines.h"
 #include "tools/cli/mount/dead.h"
+#include "tools/cli/mount/users.h"
 
 #include <string.h>
 #include <unistd.h>
@@ -156,6 +157,17 @@ static bool is_served(const struct background_summary *summary, const char *path
     return false;
 }
 
+/* The supervisor replaces a dead mount only on the host, and in the namespaces that follow it. */
+static void add_stranded(const struct fstab_line *line, struct background_summary *summary)
+{
+    char user[CLI_USER_SIZE];
+
+    if (cli_users_find_stranded(line->source, mount_table_find_device(line->path), user))
+        background_summary_add(&summary->problems,
+                               "%s has a disconnected copy of %s; restart its job or container", user,
+                               line->path);
+}
+
 void background_left_add_lines(const struct cli *cli, struct background_summary *summary)
 {
     struct fstab_line line = {0};
@@ -165,8 +177,12 @@ void background_left_add_lines(const struct cli *cli, struct background_summary 
         return;
 
     while (fstab_lines_next(&line)) {
-        if (!is_of_node(&line, cli) || is_served(summary, line.path))
+        if (!is_of_node(&line, cli))
             continue;
+        if (is_served(summary, line.path)) {
+            add_stranded(&line, summary);
+            continue;
+        }
 
         if (takes_calls(line.path))
             background_summary_add(

@@ -14,7 +14,7 @@ void background_left_remove(void);
 
 /* After a start: gives the supervisors of the node's lines a moment to replace their dead mounts. */
 void background_left_await_lines(const struct cli *cli);
-/* Adds a problem for each of the node's lines that the node does not serve. */
+/* Adds a problem for each of the node's lines that the node does not serve, or that a job has lost. */
 void background_left_add_lines(const struct cli *cli, struct background_summary *summary);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "fs/mount/life/point.h"
 #include "platform/process/mount_table.h"
+#include "tools/cli/mount/dead.h"
 
 #include <dirent.h>
 #include <limits.h>
@@ -202,17 +203,26 @@ static void name_process(pid_t pid, const char *place, char ret_user[CLI_USER_SI
     snprintf(ret_user, CLI_USER_SIZE, "%.*s (process %d)%s", (int)strcspn(name, "\n"), name, (int)pid, place);
 }
 
+/* Returns 0 after the last one. */
+static pid_t next_process(DIR *processes)
+{
+    for (const struct dirent *entry; (entry = readdir(processes)) != NULL;) {
+        const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
+        if (pid > 0 && pid != getpid())
+            return pid;
+    }
+    return 0;
+}
+
 static bool search_processes(const struct search *search, pid_t node, char ret_user[CLI_USER_SIZE])
 {
     DIR *processes = opendir("/proc");
     if (processes == NULL)
         return false;
 
-    const struct dirent *entry;
     bool is_found = false;
-    while (!is_found && (entry = readdir(processes)) != NULL) {
-        const pid_t pid = (pid_t)strtol(entry->d_name, NULL, 10);
-        if (pid <= 0 || pid == node || pid == getpid())
+    for (pid_t pid; !is_found && (pid = next_process(processes)) != 0;) {
+        if (pid == node)
             continue;
 
         const enum hold hold = search->seeks_containers ? find_hold(search, pid) : HOLD_NONE;
@@ -240,5 +250,62 @@ bool cli_users_find(const struct cli_value *mount, pid_t node, char ret_user[CLI
     (void)mount_table_read(0, &search.own);
     const bool is_found = search_processes(&search, node, ret_user);
     mount_table_close(&search.own);
+    return is_found;
+}
+
+/* After a stop */
+
+/* device: of a mount that needs no probe. */
+static bool has_dead_mount(pid_t pid, const char *source, dev_t device)
+{
+    char path[PROC_PATH_SIZE + PATH_MAX];
+    struct mount_table table;
+    bool is_found = false;
+
+    (void)mount_table_read(pid, &table);
+    MOUNT_TABLE_EACH (mount, &table) {
+        if (is_found || !mount_table_is_volume(mount) || mount->device == device ||
+            strcmp(mount->source, source) != 0)
+            continue;
+
+        struct mount_table_entry from_outside = *mount;
+        snprintf(path, sizeof path, "/proc/%d/root%s", (int)pid, mount->path);
+        from_outside.path = path;
+        is_found = cli_dead_probe(&from_outside) == MOUNT_POINT_DEAD;
+    }
+
+    mount_table_close(&table);
+    return is_found;
+}
+
+/* Returns false if the list has it already. */
+static bool add_namespace(struct replica_buffer *list, ino_t namespace)
+{
+    for (size_t at = 0; at < list->size; at += sizeof namespace)
+        if (memcmp(list->data + at, &namespace, sizeof namespace) == 0)
+            return false;
+
+    (void)replica_buffer_append(list, &namespace, sizeof namespace);
+    return true;
+}
+
+bool cli_users_find_stranded(const char *source, dev_t device, char ret_user[CLI_USER_SIZE])
+{
+    struct replica_buffer examined = {0};
+    bool is_found = false;
+
+    DIR *processes = opendir("/proc");
+    if (processes == NULL)
+        return false;
+
+    (void)add_namespace(&examined, find_namespace(getpid()));
+    for (pid_t pid; !is_found && (pid = next_process(processes)) != 0;) {
+        is_found = add_namespace(&examined, find_namespace(pid)) && has_dead_mount(pid, source, device);
+        if (is_found)
+            name_process(pid, "", ret_user);
+    }
+
+    replica_buffer_close(&examined);
+    closedir(processes);
     return is_found;
 }

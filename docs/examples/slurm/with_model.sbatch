@@ -18,9 +18,11 @@ export WORK=${LOCAL_DISK:?set it to a directory on a local disk}/remora-$SLURM_J
 export MODEL=$WORK/model REMORA_SOCKET=$WORK/socket FIRST_PORT=${FIRST_PORT:-$((20000 + SLURM_JOB_ID % 4000 * 3))}
 export SLURM_EXPORT_ENV=ALL # Steps need these variables, also after `sbatch --export`.
 
-# These steps share the job's CPUs and memory, and take no GPUs.
+# These steps share the job's CPUs and memory, and take no GPUs. srun refuses that if it inherits a request for them.
 on_each_machine() {
-    env -u SLURM_NTASKS_PER_GPU -u SLURM_MEM_PER_CPU -u SLURM_MEM_PER_GPU srun --overlap --mem=0 --gres=none --kill-on-bad-exit \
+    env -u SLURM_GPUS -u SLURM_GPUS_PER_NODE -u SLURM_GPUS_PER_SOCKET -u SLURM_GPUS_PER_TASK -u SLURM_TRES_PER_TASK \
+        -u SLURM_CPUS_PER_GPU -u SLURM_NTASKS_PER_GPU -u SLURM_MEM_PER_GPU -u SLURM_MEM_PER_CPU \
+        srun --overlap --mem=0 --gres=none --kill-on-bad-exit \
         --nodes="$SLURM_JOB_NUM_NODES" --ntasks="$SLURM_JOB_NUM_NODES" --ntasks-per-node=1 "$@"
 }
 

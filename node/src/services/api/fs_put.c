@@ -589,7 +589,10 @@ static void name_slice(struct api_call *call)
                putting->first == putting->n); /* else the put would never end */
         if (slice_has_contents(putting)) {
             putting->filled = true;
-            node_step_contents_filled(api_node(call->api));
+
+            /* The edit of the last slice asks for a sync anyway, and would have to wait behind this one. */
+            if (putting->next < putting->n)
+                node_step_contents_filled(api_node(call->api));
         }
         putting->at = putting->first;
         offer_slice(call);

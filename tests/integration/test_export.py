@@ -6,6 +6,7 @@ import pathlib
 import shlex
 import signal
 import subprocess
+import threading
 import unittest
 
 import bucket_cluster
@@ -133,6 +134,21 @@ class Export(unittest.TestCase):
             for url in self.url, f"{self.url}/data/":
                 self.assertIn(b"its own data", self.run_export(self.volume, url, code=2).stderr)
             self.run_export(self.volume, "/", f"{self.url}-plain")
+
+    def test_small_files_are_sent_in_parallel(self):
+        """The bucket answers no upload before all have arrived."""
+        self.put({f"d{i % 4}/{i}": os.urandom(1000) for i in range(32)})
+        uploads = threading.Barrier(32, timeout=remora.READY_S)
+
+        def respond(request):
+            if request.method == "GET":
+                return 200, {}, b"<ListBucketResult><IsTruncated>false</IsTruncated></ListBucketResult>"
+            uploads.wait()
+            return 200, {"ETag": '"0"'}, b""
+
+        with http_servers.Mock(respond) as bucket:
+            self.node.cli("export", self.volume, self.url, env=buckets.environment(bucket.url, AWS_MAX_ATTEMPTS="1"))
+        self.assertEqual([request.method for request in bucket.requests], ["GET"] + 32 * ["PUT"])
 
     def test_wrong_credentials_are_named(self):
         self.assertIn(b"credentials", self.run_export(self.volume, self.url, code=7, AWS_SECRET_ACCESS_KEY="wrong").stderr)

@@ -44,7 +44,7 @@ static void leave_out(struct export_job *job, const char *path, const struct rem
         return;
 
     if (entry->kind == REMORA_SYMLINK)
-        cli_warn("%s is skipped: its target %s is not in the volume", path, entry->target);
+        cli_warn("%s is skipped: its target %s leads to no file in the volume", path, entry->target);
     else
         cli_warn("%s is skipped: a device, socket or FIFO cannot be an object", path);
     job->left_out++;

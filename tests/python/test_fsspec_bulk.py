@@ -86,6 +86,18 @@ def test_a_bulk_write_that_fails_changes_nothing(fs, volume, tmp_path):
     assert not connection_to(fs._socket)._calls
 
 
+def test_put_creates_a_volume_as_makedirs_would(fs, volume, tmp_path):
+    (tmp_path / "file").write_bytes(b"data")
+    fs.put(str(tmp_path / "file"), f"{volume.name}-1/file")
+    fs.put(str(tmp_path), f"{volume.name}-2", recursive=True)
+    assert set(fs.cat([f"{volume.name}-1/file", f"{volume.name}-2/file"]).values()) == {b"data"}
+
+    for target in f"{volume.name}-3", f"{volume.name}-3/deep/file":
+        with pytest.raises(FileNotFoundError):
+            fs.put_file(str(tmp_path / "file"), target)
+    assert not fs.exists(f"{volume.name}-3")
+
+
 def test_put_takes_a_file_that_keeps_growing(fs, volume, tmp_path, monkeypatch):
     data, call = os.urandom(2 * CHUNK), View.call
     (tmp_path / "log").write_bytes(data)

@@ -40,14 +40,14 @@ class Download:
         # All requests use this connection, so a restart of the node cannot give them another version of the file.
         self._view = view
         self._connection, view_id = view.attach()
-        self._params = {"view": view_id, "path": path, "trust_disk": entry["complete"]}
+        self._params: dict[str, Any] = {"view": view_id, "path": path, "trust_disk": True}
 
         self._start, end, _ = wanted.indices(entry["size"])
         self.size = max(0, end - self._start)
         self._end = self._start + self.size
 
         if self.size > CHUNK:
-            self._file = open_complete(view, path) if entry["complete"] else Held(view, path)
+            self._file = open_complete(view, path) if entry["complete"] else Held(view, path, trust_disk=True)
         if isinstance(self._file, Held):
             self._params.update(self._file.read_params())
 

@@ -5,9 +5,9 @@ fsspec+remora://VOLUME/PATH.
 
 remora://s3://BUCKET/KEY and remora://hf://OWNER/NAME/PATH read through the volume that has this origin.
 
-fsspec has no commit call. Each written file is therefore committed when it is closed, and pipe, put, mkdir, rm, mv and cp
-commit before they return. The files that a `with fs.transaction:` block writes, moves or removes are committed at its end, with
-one commit per volume, and not at all if the block raises.
+fsspec has no commit call. Each written file is therefore committed when it is closed, and pipe, put, mkdir, rm, mv
+and cp commit before they return. The files that a `with fs.transaction:` block writes, moves or removes are committed
+at its end, with one commit per volume, and not at all if the block raises.
 
 A removal or move *joins* its volume to the transaction. A program that replaces a directory goes on to test, list and create it,
 so all later calls in that volume use the transaction's view.
@@ -44,6 +44,7 @@ from .edits import Edits, NewFiles, Place, error_at
 from .errors import Error, Invalid
 from .publishing import Publication, RemoraTransaction
 from .streams import Held, Reader, open_complete, open_local
+from .transfers import Transfer, load, report_each, save
 from .view import View, call, list_volumes
 from .wrappers import callers
 from .writers import CompressingWriter, Mode, TextWriter, abandoning
@@ -149,35 +150,6 @@ class _Pairing:
         self.pairs.append((path1, path2))
 
     get_file = put_file = cp_file
-
-
-def _report_each(pairs: list[tuple[Any, Any]], callback: Any) -> Iterator[tuple[Any, Any, Any]]:
-    """Tells a callback of `get` or `put` about each pair, and yields the pair with the callback for its bytes."""
-    callback = callback or NoOpCallback()
-    callback.set_size(len(pairs))
-    for source, target in callback.wrap(pairs):
-        if hasattr(type(callback), "branched"):
-            with callback.branched(source, target) as child:
-                yield source, target, child
-        else:  # before fsspec 2024
-            options: dict[str, Any] = {}
-            callback.branch(source, target, options)
-            yield source, target, options.get("callback") or NoOpCallback()
-
-
-def _save(download: Download, target: str, progress: Any) -> None:
-    """Copies a file or an empty directory to a local path. A missing source leaves that path as it is."""
-    if isinstance(download.failure, IsADirectoryError):
-        os.makedirs(target, exist_ok=True)
-        return
-    if download.failure is not None:
-        raise download.failure
-
-    os.makedirs(os.path.dirname(target) or ".", exist_ok=True)
-    progress.set_size(download.size)
-    with open(target, "wb") as file:
-        for piece in download.pieces():
-            progress.relative_update(file.write(piece))
 
 
 def _as_text(paths: Any) -> Any:
@@ -432,7 +404,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
         starts, ends = (bound if isinstance(bound, list) else [bound] * len(paths) for bound in (starts, ends))
         if not len(paths) == len(starts) == len(ends):
-            raise Invalid(f"{len(paths)} paths have {len(starts)} starts and {len(ends)} ends; pass lists of equal length")
+            raise Invalid(f"{len(paths)} paths, {len(starts)} starts, {len(ends)} ends; pass lists of equal length")
 
         results: list[bytes | OSError] = []
         with in_turn(map(self._download, paths, starts, ends)) as downloads:
@@ -459,20 +431,22 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         return {path: data for path, data in zip(paths, results) if isinstance(data, bytes) or on_error == "return"}
 
     @_one_snapshot()
-    def get(self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any) -> None:
+    def get(
+        self, rpath: Any, lpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any
+    ) -> None:
         rpath, lpath = _align(rpath, lpath, self._strip_protocol)
         pairing = _Pairing(self, rpath)
         AbstractFileSystem.get(pairing, pairing.source, lpath, recursive, NoOpCallback(), *arguments, **options)
-        reported = _report_each(pairing.pairs, callback)
+        transfers = report_each(pairing.pairs, callback)
 
         if options.get("compression") or any(isfilelike(target) for _, target in pairing.pairs):
-            for source, target, progress in reported:
+            for source, target, progress in transfers:
                 self.get_file(source, target, callback=progress, compression=options.get("compression"))
             return
 
         with in_turn(self._download(source) for source, _ in pairing.pairs) as downloads:
-            for (_, target, progress), download in zip(reported, downloads):
-                _save(download, os.fspath(target), progress)
+            for transfer, download in zip(transfers, downloads):
+                save(download, transfer)
 
     # Writing whole files
 
@@ -498,41 +472,41 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
                 files.add_bytes(place, data)
 
     def put_file(self, lpath: Any, rpath: Any, callback: Any = None, **options: Any) -> None:
-        self._upload([(lpath, rpath, callback or NoOpCallback())], options)
+        self._upload([Transfer(lpath, rpath, callback or NoOpCallback())], options)
 
-    def put(self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any) -> None:
+    def put(
+        self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any
+    ) -> None:
+        lpath, rpath = _align(lpath, rpath, os.path.abspath)
         pairing = _Pairing(self)
-        AbstractFileSystem.put(pairing, *_align(lpath, rpath, os.path.abspath), recursive, NoOpCallback(), *arguments, **options)
-
+        AbstractFileSystem.put(pairing, lpath, rpath, recursive, NoOpCallback(), *arguments, **options)
         options.pop("maxdepth", None)
-        last_sources = {target: source for source, target in pairing.pairs}  # as in `pipe`
-        self._upload(_report_each([(source, target) for target, source in last_sources.items()], callback), options)
 
-    def _upload(self, transfers: Iterable[tuple[Any, Any, Any]], options: dict[str, Any]) -> None:
-        """Each transfer has a local path, its target, and the callback for its bytes."""
-        volumes: set[str] = set()
+        last_pairs = {target: (source, target) for source, target in pairing.pairs}  # as in `pipe`
+        self._upload(report_each(list(last_pairs.values()), callback), options)
+
+    def _upload(self, transfers: Iterable[Transfer], options: dict[str, Any]) -> None:
+        volumes: set[str] = set()  # that are known to exist
         with Edits(self._socket) as edits, NewFiles(edits, exclusive=options.get("mode") == "create") as files:
-            for source, target, progress in transfers:
-                if caches.upload(self, os.fspath(source), target):
+            for transfer in transfers:
+                if caches.upload(self, os.fspath(transfer.source), transfer.target):
                     continue
                 if self._needs_open(options):
-                    super().put_file(source, target, callback=progress, **options)
+                    super().put_file(transfer.source, transfer.target, callback=transfer.progress, **options)
                     continue
 
-                # fsspec's own `put` calls `makedirs` for each parent, which creates a missing volume.
-                place, is_directory = self._place(target), os.path.isdir(source)
-                if (place.path if is_directory else posixpath.dirname(place.path)) == "" and place.volume not in volumes:
-                    self._make(Place(place.volume, ""), exist_ok=True, parents=True)
+                # fsspec's own `put` calls `makedirs` for a directory or a file's parent, which creates a volume.
+                place, is_directory = self._place(transfer.target), os.path.isdir(transfer.source)
+                root = Place(place.volume, "")
+                is_at_root = place == root if is_directory else place.parents() == [root]
+                if is_at_root and place.volume not in volumes:
+                    self._make(root, exist_ok=True, parents=True)
                     volumes.add(place.volume)
 
                 if is_directory:
                     edits.make_directory(place)
-                    continue
-                with open(source, "rb") as file:
-                    size = os.fstat(file.fileno()).st_size
-                    progress.set_size(size)
-                    files.add_file(place, file)
-                    progress.relative_update(size)
+                else:
+                    load(files, place, transfer)
 
     # File objects
 

@@ -4,7 +4,8 @@ A ratio is Remora's time divided by the alternative's, and the worst comes first
 MinIO together. It hardly depends on the machine's load, so sort by it on a busy machine.
 
 Remora's writes include their commit on one storage node. A cached read runs on that node, and a cold read on an empty cache
-beside it. MinIO has the same disk, and all traffic is on loopback. A seed draws the sizes, names and trees."""
+beside it. MinIO has the same disk, and all traffic is on loopback. Only the Hub is 30 ms away, at 1 Gbit/s.
+A seed draws the sizes, names and trees."""
 import argparse
 import os
 import random

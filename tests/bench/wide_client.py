@@ -3,11 +3,9 @@ import os
 import subprocess
 from collections.abc import Callable
 
-import remora
 from three_nodes import PROGRAMS
 from wide_inputs import Files, Inputs, describe, write_files
-from wide_mount import DISK
-from wide_table import VOLUME, Site
+from wide_table import DISK, VOLUME, Site
 
 
 def client(verb: str, files: Files, source: str, *target: str) -> Callable[[], int]:
@@ -22,14 +20,14 @@ def file_rows(site: Site, files: Files, what: str) -> None:
     for path in files:
         os.makedirs(os.path.dirname(f"{plain}/{path}"), exist_ok=True)
 
-    def compare(name: str, verb: str, node: remora.Node) -> None:
-        site.compare(name, client(verb, files, source, node.socket, VOLUME), DISK, client(verb, files, source, plain))
+    def compare(name: str, verb: str) -> None:
+        local = site.measure(DISK, client(verb, files, source, plain))
+        site.compare(name, client(verb, files, source, site.node.socket, VOLUME), local)
 
-    compare(f"put and commit of {what}; write and syncfs", "write", site.node)
-    compare(f"read of {what}, cached", "read", site.node)
-    compare(f"read of {what}, cold", "read", site.cache)
+    compare(f"put and commit of {what}; write and syncfs", "write")
+    compare(f"read of {what}, cached", "read")
     if len(files) > 1:
-        compare(f"stat of {what}", "stat", site.node)
+        compare(f"stat of {what}", "stat")
 
 
 def rows(site: Site, inputs: Inputs) -> None:

@@ -8,11 +8,13 @@ from typing import Any
 
 import hub_endpoint
 import s3_endpoint
+from http_servers import Pace
 from s3_reads import curl_script, download
 from wide_inputs import MIB, Files, Inputs, Range, describe, write_files
 from wide_table import Site
 
 MINIO, HUB = "MinIO", "the Hub"
+HUB_LATENCY_S, HUB_RATE = 0.03, 125e6  # Unlike MinIO, the Hub is never nearby.
 CONNECTIONS = 8
 
 
@@ -23,28 +25,30 @@ def get_objects(client: Any, reads: dict[str, list[Range]], connections: int) ->
 
 
 def s3_rows(site: Site, inputs: Inputs) -> None:
-    large, sampled, tree = inputs.large(768 * MIB), inputs.large(), inputs.tree(700)
-    whole = {f"p/tree/{path}": [(0, len(data))] for path, data in tree.items() if data}
+    large, sampled, tree = inputs.large(768 * MIB), inputs.large(128 * MIB), inputs.tree(500)
     ranges = inputs.ranges(len(sampled))
 
-    # Each name is unlike the others, or the node would prefetch the files as shards of one model.
+    # The two large files lie in different directories, so that reading one prefetches nothing of the other.
     write_files(f"{site.directory}/p", {"large": large, "sampled/table": sampled})
     write_files(f"{site.directory}/p/tree", tree)
     site.s5cmd("cp", f"{site.directory}/p/", "s3://bucket/p/")
 
-    minio = s3_endpoint.Client(site.minio.url)
+    def compare(name: str, reads: dict[str, list[Range]], connections: int, cold_goal: float | None = None) -> None:
+        direct = site.measure(MINIO, get_objects(minio, reads, connections))
+        site.compare(f"{name}, cold", get_objects(ours, reads, connections), direct, cold_goal)
+        site.compare(f"{name}, cached", get_objects(ours, reads, connections), direct, goal=1)
+
+    minio, listing = s3_endpoint.Client(site.minio.url), {"list-type": "2", "prefix": "p/"}
     with s3_endpoint.serve(site.node, "s3://bucket/p") as ours:
         site.our_pids.append(s3_endpoint.endpoint_pid(ours))
-        listing = {"list-type": "2", "prefix": "p/"}
-        site.compare(f"list of {describe(tree)}", lambda: ours.items("bucket", listing), MINIO, lambda: minio.items("bucket", listing))
+        site.compare(f"list of {describe(tree)}", lambda: ours.items("bucket", listing),
+                     site.measure(MINIO, lambda: minio.items("bucket", listing)))
 
-        for name, reads, connections, cold_goal in [(f"GET of {describe(large)}", {"p/large": [(0, len(large))]}, 1, 2),
-                                                    (f"GET of {len(ranges)} ranges", {"p/sampled/table": ranges}, CONNECTIONS, None),
-                                                    (f"GET of {describe(tree)}", whole, CONNECTIONS, None)]:
-            for state, goal in ("cold", cold_goal), ("cached", 1):
-                site.memory = len(large) if state == "cold" else 0
-                site.compare(f"{name}, {state}", get_objects(ours, reads, connections),
-                             MINIO, get_objects(minio, reads, connections), goal)
+        compare(f"GET of {describe(tree)}", {f"p/tree/{path}": [(0, len(data))] for path, data in tree.items() if data}, CONNECTIONS)
+        compare(f"GET of {len(ranges)} ranges", {"p/sampled/table": ranges}, CONNECTIONS)
+
+        site.memory = len(large)
+        compare(f"GET of {describe(large)}", {"p/large": [(0, len(large))]}, 1, cold_goal=2)
 
 
 def get_files(url: str, repository: str, revision: str, files: Files) -> Callable[[], None]:
@@ -58,15 +62,17 @@ def get_files(url: str, repository: str, revision: str, files: Files) -> Callabl
 
 def hub_rows(site: Site, inputs: Inputs) -> None:
     hub, node = site.cluster.hub, site.cluster.add("mirror")
+    hub.latency_s, hub.total = HUB_LATENCY_S, Pace(HUB_RATE)
     endpoint = hub_endpoint.Endpoint(node, hub)
     site.node.cli("volume", "create", "hub", "--history", "0")
     node.start().wait_cluster()
     site.our_pids.append(node.process.pid)
 
-    weights, tree = inputs.large(), inputs.tree(100)
+    weights, tree = inputs.large(128 * MIB), inputs.tree(100)
     for repository, files, what in ("lab/model", {"model.safetensors": weights}, describe(weights)), ("lab/code", tree, describe(tree)):
         revision = hub.publish(repository, files)
         site.memory = sum(map(len, files.values()))
+
+        direct = site.measure(HUB, get_files(hub.url, repository, revision, files))
         for state in "cold", "cached":
-            site.compare(f"download of {what}, {state}", get_files(endpoint.url, repository, revision, files),
-                         HUB, get_files(hub.url, repository, revision, files))
+            site.compare(f"download of {what}, {state}", get_files(endpoint.url, repository, revision, files), direct)

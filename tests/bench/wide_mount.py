@@ -8,9 +8,8 @@ from mounted import read_blocks
 from mounting import mounted
 from source_tree import GIT
 from wide_inputs import KIB, Inputs, describe, write_files
-from wide_table import VOLUME, Site
+from wide_table import DISK, S5CMD, VOLUME, Site
 
-DISK = "local disk"
 PAGE = 4 * KIB
 
 Work = Callable[[str], Any]  # It gets the mount or the local directory.
@@ -49,14 +48,22 @@ class Directories:
             self.site.node.cli("commit", self.top)
             return result
 
-        self.site.compare(name, work_and_commit, DISK, lambda: work(self.plain), goal)
+        self.site.compare(name, work_and_commit, self.site.measure(DISK, lambda: work(self.plain)), goal)
 
     def read(self, name: str, work: Work) -> None:
-        self.site.compare(name, lambda: work(self.top), DISK, lambda: work(self.plain))
+        self.site.compare(name, lambda: work(self.top), self.site.measure(DISK, lambda: work(self.plain)))
 
-    def read_cold_and_cached(self, name: str, work: Work) -> None:
-        self.site.cache.cli("reload", self.cold)
-        self.site.compare(f"{name}, cold", lambda: work(self.cold), DISK, lambda: work(self.plain))
+    def read_cold_and_cached(self, name: str, directory: str, work: Work) -> None:
+        """Without Remora, a cold machine would first download the directory."""
+        site, url, downloaded = self.site, f"s3://bucket/{directory}", f"{self.site.directory}/downloaded"
+
+        def download_and_work() -> Any:
+            site.s5cmd("cp", f"{url}/*", f"{downloaded}/{directory}/")
+            return work(downloaded)
+
+        site.s5cmd("cp", f"{self.plain}/{directory}/", f"{url}/")
+        site.cache.cli("reload", self.cold)
+        site.compare(f"{name}, cold", lambda: work(self.cold), site.measure(S5CMD, download_and_work))
         self.read(f"{name}, cached", work)
 
 
@@ -67,7 +74,6 @@ def tree_rows(directories: Directories, inputs: Inputs) -> None:
 
     directories.write(f"tar x of {describe(files)}", shell("tar xf ../tree.tar"), goal=5)
     directories.read(f"find -ls of {describe(files)}", shell("find tree -ls | wc -l"))
-    directories.read_cold_and_cached(f"cat of {describe(files)}", shell("find tree -type f -exec cat {} + | wc -c"))
 
     names = inputs.rng.choices([inputs.name() for _ in range(200)], k=inputs.about(20000))
     directories.read(f"{len(names):,} lookups of 200 missing names", lambda top: look_up_missing(top, names))
@@ -82,21 +88,29 @@ def tree_rows(directories: Directories, inputs: Inputs) -> None:
     directories.write("rm -rf of that tree with its repository", shell("rm -rf moved"))
 
 
+def small_rows(directories: Directories, inputs: Inputs) -> None:
+    files = inputs.tree(500)
+
+    directories.write(f"write of {describe(files)}", lambda top: write_files(f"{top}/small", files))
+    directories.read_cold_and_cached(f"cat of {describe(files)}", "small", shell("find small -type f -exec cat {} + | wc -c"))
+
+
 def large_rows(directories: Directories, inputs: Inputs) -> None:
     data = inputs.large()
     directories.site.memory = len(data)
 
-    directories.write(f"write of {describe(data)}", lambda top: write_files(top, {"large": data}))
-    directories.read_cold_and_cached(f"read of {describe(data)}", lambda top: read_blocks(f"{top}/large"))
-    directories.write(f"cp of {describe(data)}", shell("cp large copy"))
+    directories.write(f"write of {describe(data)}", lambda top: write_files(top, {"large/file": data}))
+    directories.read_cold_and_cached(f"read of {describe(data)}", "large", lambda top: read_blocks(f"{top}/large/file"))
+    directories.write(f"cp of {describe(data)}", shell("cp large/file copy"))
 
     offsets = inputs.rng.sample(range(0, len(data) - PAGE, PAGE), inputs.about(3000))
     pages = {offset: inputs.rng.randbytes(PAGE) for offset in offsets}
-    directories.write(f"{len(pages):,} scattered writes of 4 KiB", lambda top: write_pages(f"{top}/large", pages))
+    directories.write(f"{len(pages):,} scattered writes of 4 KiB", lambda top: write_pages(f"{top}/large/file", pages))
 
 
 def rows(site: Site, inputs: Inputs) -> None:
     with mounted(site.node, VOLUME) as top, mounted(site.cache, VOLUME, name="cold") as cold:
         directories = Directories(site, top, cold)
+        small_rows(directories, inputs)
         tree_rows(directories, inputs)
         large_rows(directories, inputs)

@@ -10,7 +10,7 @@ from types import ModuleType
 from typing import Any
 
 import buckets
-from wide_inputs import Files, Inputs, Range, describe, read_files, write_files
+from wide_inputs import MIB, Files, Inputs, Range, describe, read_files, write_files
 from wide_table import VOLUME, Site
 
 S3FS = "s3fs"
@@ -82,43 +82,49 @@ class FileSystems:
         self.site, self.theirs = site, open_s3fs(site)
         self.cached, self.cold = ours(site.node.socket), ours(site.cache.socket)
 
-    def compare(self, name: str, work: Work, goal: float | None = 1, is_cold: bool = False) -> None:
-        ours = self.cold if is_cold else self.cached
-        self.site.compare(name, lambda: work(ours, VOLUME), S3FS, lambda: work(self.theirs, "bucket"), goal)
+    def compare(self, name: str, work: Work, is_cold: bool = False) -> None:
+        theirs = self.site.measure(S3FS, lambda: work(self.theirs, "bucket"))
+        self.site.compare(name, lambda: work(self.cold if is_cold else self.cached, VOLUME), theirs, goal=1)
 
     def change(self, name: str, work: Work, is_cold: bool = False) -> None:
         """For calls that write, from which each file system returns something else."""
         def change_only(fs: Any, top: str) -> None:
             work(fs, top)
 
-        self.compare(name, change_only, is_cold=is_cold)
+        self.compare(name, change_only, is_cold)
+
+    def read_cached_and_cold(self, name: str, work: Work) -> None:
+        theirs = self.site.measure(S3FS, lambda: work(self.theirs, "bucket"))
+        self.site.compare(f"{name}, cached", lambda: work(self.cached, VOLUME), theirs, goal=1)
+        self.site.compare(f"{name}, cold", lambda: work(self.cold, VOLUME), theirs, goal=1)
+        self.site.cache.cli("evict", VOLUME)
 
 
 def fsspec_small_rows(systems: FileSystems, inputs: Inputs) -> None:
-    files, local = inputs.tree(700), f"{systems.site.directory}/local"
+    files = inputs.tree(700)
     what = describe(files)
     systems.change(f"pipe of {what}", lambda fs, top: fs.pipe(below(f"{top}/piped", files)))
-    for state in "cached", "cold":
-        systems.compare(f"cat of {what}, {state}", lambda fs, top: cat_all(fs, list(below(f"{top}/piped", files))),
-                        is_cold=state == "cold")
+    systems.read_cached_and_cold(f"cat of {what}", lambda fs, top: cat_all(fs, list(below(f"{top}/piped", files))))
     systems.compare(f"find of {what}", lambda fs, top: len(fs.find(f"{top}/piped")))
-    systems.change(f"copy of {what}", lambda fs, top: fs.copy(f"{top}/piped", f"{top}/copied", recursive=True))
+
+    files, local = inputs.tree(300), f"{systems.site.directory}/local"
+    what = describe(files)
+    write_files(local, files)
+    systems.change(f"put of {what}", lambda fs, top: fs.put(local, f"{top}/put", recursive=True))
+    systems.change(f"get of {what}, cold", lambda fs, top: fs.get(f"{top}/put", f"{local}-{top}", recursive=True), is_cold=True)
+    assert read_files(f"{local}-{VOLUME}") == files
+    systems.change(f"copy of {what}", lambda fs, top: fs.copy(f"{top}/put", f"{top}/copied", recursive=True))
     systems.change(f"rm of {what}", lambda fs, top: fs.rm(f"{top}/copied", recursive=True))
 
-    files = inputs.tree(700)
-    write_files(local, files)
-    systems.change(f"put of {describe(files)}", lambda fs, top: fs.put(local, f"{top}/put", recursive=True))
-    systems.change(f"get of {describe(files)}, cold", lambda fs, top: fs.get(f"{top}/put", f"{local}-{top}", recursive=True),
-                   is_cold=True)
-    assert read_files(f"{local}-{VOLUME}") == files
 
+def fsspec_single_rows(systems: FileSystems, inputs: Inputs) -> None:
     files = inputs.tree(200)
     what = f"{describe(files)}, one by one"
     systems.change(f"pipe_file of {what}", lambda fs, top: pipe_each(fs, below(f"{top}/each", files)))
     systems.compare(f"cat_file of {what}", lambda fs, top: [fs.cat_file(f"{top}/each/{path}") for path in files])
     systems.compare(f"info of {what}", lambda fs, top: [fs.info(f"{top}/each/{path}")["size"] for path in files])
 
-    files = inputs.tree(200)
+    files = inputs.tree(100)
     systems.change(f"open and write of {describe(files)}, one by one",
                    lambda fs, top: write_each(fs.open, below(f"{top}/opened", files)))
 
@@ -126,23 +132,22 @@ def fsspec_small_rows(systems: FileSystems, inputs: Inputs) -> None:
 def fsspec_large_rows(systems: FileSystems, inputs: Inputs) -> None:
     data = inputs.large()
     systems.site.memory = 2 * len(data)
+    systems.change(f"pipe of {describe(data)}", lambda fs, top: fs.pipe(f"{top}/large", data))
+    systems.read_cached_and_cold(f"cat of {describe(data)}", lambda fs, top: fs.cat(f"{top}/large"))
+
     ranges = inputs.ranges(len(data))
     what = f"{len(ranges)} ranges"
-
-    systems.change(f"pipe of {describe(data)}", lambda fs, top: fs.pipe(f"{top}/large", data))
-    systems.compare(f"cat_ranges of {what}, cached", lambda fs, top: cat_ranges(fs, f"{top}/large", ranges))
-    systems.compare(f"cat_file of {what}, one by one", lambda fs, top: [fs.cat_file(f"{top}/large", start=at, end=at + n) for at, n in ranges])
+    systems.site.memory = 0
+    systems.read_cached_and_cold(f"cat_ranges of {what}", lambda fs, top: cat_ranges(fs, f"{top}/large", ranges))
+    systems.compare(f"cat_file of {what}, one by one",
+                    lambda fs, top: [fs.cat_file(f"{top}/large", start=at, end=at + n) for at, n in ranges])
     systems.compare(f"seek and read of {what}", lambda fs, top: seek_and_read(fs.open(f"{top}/large", cache_type="none"), ranges))
-    systems.compare(f"cat of {describe(data)}, cached", lambda fs, top: fs.cat(f"{top}/large"))
-
-    systems.compare(f"cat_ranges of {what}, cold", lambda fs, top: cat_ranges(fs, f"{top}/large", ranges), is_cold=True)
-    systems.site.cache.cli("evict", VOLUME)
-    systems.compare(f"cat of {describe(data)}, cold", lambda fs, top: fs.cat(f"{top}/large"), goal=None, is_cold=True)
 
 
 def fsspec_rows(site: Site, inputs: Inputs) -> None:
     systems = FileSystems(site)
     fsspec_small_rows(systems, inputs)
+    fsspec_single_rows(systems, inputs)
     fsspec_large_rows(systems, inputs)
 
 
@@ -161,26 +166,27 @@ def volume_rows(site: Site, inputs: Inputs) -> None:
         s3.pipe(below("bucket", files))
 
     def transfer(files: Files, what: str) -> None:
-        site.compare(f"batch_upload of {what}", lambda: upload(files), S3FS, lambda: pipe(files))
+        site.compare(f"batch_upload of {what}", lambda: upload(files), site.measure(S3FS, lambda: pipe(files)))
+
+        download = site.measure(S3FS, lambda: [s3.cat_file(f"bucket/{path}") for path in files])
         for state, reader in volumes.items():
-            site.compare(f"read_file of {what}, {state}", lambda: [b"".join(reader.read_file(path)) for path in files],
-                         S3FS, lambda: [s3.cat_file(f"bucket/{path}") for path in files])
+            site.compare(f"read_file of {what}, {state}", lambda: [b"".join(reader.read_file(path)) for path in files], download)
 
     def write_and_commit(files: Files) -> None:
         for path, data in files.items():
             write_each(volume.open, {path: data})
             volume.commit()
 
-    tree = below("tree", inputs.tree(500))
+    tree = below("tree", inputs.tree(300))
     transfer(tree, describe(tree))
     site.compare(f"listdir of {describe(tree)}",
                  lambda: sum(entry.type == package.FileEntryType.FILE for entry in volume.listdir("tree", recursive=True)),
-                 S3FS, lambda: len(s3.find("bucket/tree")))
+                 site.measure(S3FS, lambda: len(s3.find("bucket/tree"))))
 
     single = below("single", inputs.tree(100))
     site.compare(f"open, write and commit of {describe(single)}, one by one", lambda: write_and_commit(single),
-                 S3FS, lambda: write_each(s3.open, below("bucket", single)))
+                 site.measure(S3FS, lambda: write_each(s3.open, below("bucket", single))))
 
-    data = inputs.large()
+    data = inputs.large(128 * MIB)
     site.memory = 2 * len(data)
     transfer({"large": data}, describe(data))

@@ -14,11 +14,18 @@ from origins import OriginCluster
 from yardsticks import touch_memory
 
 VOLUME = "v"
+DISK, S5CMD = "local disk", "s5cmd"
 
 
 class Cost(NamedTuple):
     wall_s: float
     cpu_s: float
+
+
+class Outcome(NamedTuple):
+    name: str  # of our work, or of the alternative
+    cost: Cost
+    result: Any
 
 
 class Row(NamedTuple):
@@ -46,12 +53,12 @@ class Table:
             if row.goal is not None:
                 verdict = f"≤ {row.goal:g}" + (" MISSED" if ratio > row.goal else "")
 
-            line = (f"{row.interface:8}{row.work:52}{row.alternative:12}"
+            line = (f"{row.interface:8}{row.work:54}{row.alternative:12}"
                     f"{ratio:7.2f}{seconds(ours.wall_s):>10}{seconds(theirs.wall_s):>10}"
                     f"{cpu_ratio:10.2f}{seconds(ours.cpu_s):>10}{seconds(theirs.cpu_s):>10}  {verdict}")
             lines.append((cpu_ratio if by_cpu else ratio, line.rstrip()))
 
-        print(f"{'':60}{'beside':12}{'time':>7}{'Remora':>10}{'other':>10}{'CPU time':>10}{'Remora':>10}{'other':>10}  goal")
+        print(f"{'':62}{'beside':12}{'time':>7}{'Remora':>10}{'other':>10}{'CPU time':>10}{'Remora':>10}{'other':>10}  goal")
         for _, line in sorted(lines, reverse=True):
             print(line)
 
@@ -67,8 +74,8 @@ class Site:
         self.memory = 0  # the bytes that the next rows allocate, or add to the page cache
         self.node.cli("volume", "create", VOLUME)
 
-    def measure(self, work: Callable[[], Any], is_ours: bool) -> tuple[Cost, Any]:
-        """Returns the result of the work, too. The nodes' background work does not count against an alternative."""
+    def measure(self, name: str, work: Callable[[], Any], is_ours: bool = False) -> Outcome:
+        """The nodes' background work does not count against an alternative."""
         pids = [os.getpid(), self.minio.process.pid, *(self.our_pids if is_ours else [])]
 
         # An fsync would otherwise wait for what the work before has left in the page cache.
@@ -77,20 +84,17 @@ class Site:
 
         cpu_s, began = children_s() + sum(map(pid_s, pids)), time.perf_counter()
         result = work()
-        return Cost(time.perf_counter() - began, children_s() + sum(map(pid_s, pids)) - cpu_s), result
+        return Outcome(name, Cost(time.perf_counter() - began, children_s() + sum(map(pid_s, pids)) - cpu_s), result)
 
-    def add(self, work: str, ours: Cost, alternative: str, theirs: Cost, goal: float | None = None) -> None:
-        self.table.runs[Row(self.interface, work, alternative, goal)].append((ours, theirs))
+    def add(self, ours: Outcome, theirs: Outcome, goal: float | None = None) -> None:
+        assert ours.result == theirs.result, f"{self.interface}, {ours.name}: the result differs from that of {theirs.name}"
+        self.table.runs[Row(self.interface, ours.name, theirs.name, goal)].append((ours.cost, theirs.cost))
 
-    def compare(self, work: str, ours: Callable[[], Any], alternative: str, theirs: Callable[[], Any],
-                goal: float | None = None) -> tuple[Cost, Cost]:
-        """Adds a row, and returns both costs. The two functions must return the same result."""
-        their_cost, expected = self.measure(theirs, is_ours=False)
-        our_cost, result = self.measure(ours, is_ours=True)
-        assert result == expected, f"{self.interface}, {work}: the result differs from that of {alternative}"
-
-        self.add(work, our_cost, alternative, their_cost, goal)
-        return our_cost, their_cost
+    def compare(self, name: str, ours: Callable[[], Any], theirs: Outcome, goal: float | None = None) -> Outcome:
+        """Adds a row. Our work must have the same result as the alternative, which may serve several rows."""
+        outcome = self.measure(name, ours, is_ours=True)
+        self.add(outcome, theirs, goal)
+        return outcome
 
     def s5cmd(self, *words: str) -> bytes:
         command = [buckets.program("s5cmd"), "--log", "error", "--endpoint-url", self.minio.url, *words]

@@ -538,6 +538,27 @@ static void a_rename_away_and_back_is_no_save(void **state)
     }
 }
 
+static void a_rename_after_a_rename_back_is_no_removal(void **state)
+{
+    (void)state;
+    for (int reloads = 0; reloads < 2; reloads++) {
+        begin("model", "step 100");
+        save(OTHER, "model", "step 9000");
+        commit(OTHER);
+
+        edit(STALE, rename_by_name, (struct change){.path = "model", .to = "away"});
+        edit(STALE, rename_by_name, (struct change){.path = "away", .to = "model"});
+        if (reloads)
+            reload(STALE);
+        edit(STALE, rename_by_name, (struct change){.path = "model", .to = "kept"});
+        commit(STALE);
+
+        see("model", "step 9000");
+        see("kept", "step 100");
+        end();
+    }
+}
+
 static int step_rename(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct change *change = context;
@@ -916,6 +937,7 @@ int main(void)
         cmocka_unit_test(the_order_of_commits_decides_if_a_clock_is_wrong),
         cmocka_unit_test(new_files_and_prompt_saves_need_no_sequencer),
         cmocka_unit_test(a_rename_away_and_back_is_no_save),
+        cmocka_unit_test(a_rename_after_a_rename_back_is_no_removal),
         cmocka_unit_test(a_commit_during_a_rename_back_loses_no_file),
         cmocka_unit_test(attributes_apply_to_the_newer_data),
         cmocka_unit_test(attributes_revert_nothing_that_this_node_has_not_heard_of),

@@ -4,6 +4,7 @@
 #include "replica/journal.h"
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "view/view_reconcile.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
@@ -42,6 +43,26 @@ static bool may_return(const struct view_intent_change *change, const struct vie
     return entry->kind != REPLICA_KIND_FILE || entry->blob.kind != REPLICA_BLOB_DRAFT;
 }
 
+/* The commit finds other returns (view_sides.c). It cannot if the file is renamed away again, because a removal has no entry. After
+ * an error, the file is not known to have returned. */
+static bool undoes_uncommitted_rename(struct replica_view *view, const struct view_intent_change *change)
+{
+    const struct view_record *beneath = change->beneath;
+    struct replica_version before = {0};
+    struct replica_view past;
+    bool is_overlaid;
+
+    if (beneath == NULL || beneath->generation < view->generations.dirty_low || !beneath->tombstone ||
+        beneath->trace.intent.kind != ENTRY_EDIT)
+        return false;
+
+    view_lookup_past(view, view->generations.dirty_low - 1, &past);
+    const bool has_returned = view_record_merged(&past, change->name, &before, &is_overlaid) == 0 &&
+                              view_sides_has_returned(change->entry, &before);
+    replica_version_close(&before);
+    return has_returned;
+}
+
 void view_intent_set(struct replica_view *view, const struct view_intent_change *change,
                      struct view_record *record)
 {
@@ -60,8 +81,11 @@ void view_intent_set(struct replica_view *view, const struct view_intent_change 
         intent->written_ms = VIEW_LONG_AGO_MS;
         intent->is_own = beneath != NULL && beneath->trace.intent.is_own;
     }
-    if (may_return(change, record))
+    if (may_return(change, record)) {
         intent->kind = ENTRY_MOVE;
+        if (undoes_uncommitted_rename(view, change))
+            *intent = beneath->trace.intent;
+    }
     if (!is_edit(view, change, record))
         return;
 

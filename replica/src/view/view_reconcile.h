@@ -67,6 +67,8 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
 void view_sides_close(struct view_sides *sides);
 /* Whether two entries differ at most in their attributes. NULL stands for none. */
 bool view_sides_have_same_data(const struct replica_entry *a, const struct replica_entry *b);
+/* Whether a rename has brought that version back. A program that saves the same data again gives it another mtime. */
+bool view_sides_has_returned(const struct replica_entry *ours, const struct replica_version *before);
 /* NULL for a tombstone. */
 const struct replica_entry *view_sides_entry(const struct replica_version *version);
 const struct replica_entry *view_sides_ours(const struct view_sides *sides);

@@ -229,8 +229,7 @@ static int find_departed(struct replica_view *view, const struct replica_op *op,
     return rv;
 }
 
-/* A program that saves the same data again gives it another mtime. */
-static bool has_returned(const struct replica_entry *ours, const struct replica_version *before)
+bool view_sides_has_returned(const struct replica_entry *ours, const struct replica_version *before)
 {
     return !before->tombstone && before->entry.mtime_ns == ours->mtime_ns &&
            view_sides_have_same_data(ours, &before->entry);
@@ -244,13 +243,13 @@ static int resolve_move(struct replica_view *view, struct view_sides *sides)
     sides->intent.kind = ENTRY_SAVE;
     if (op->tombstone || op->entry.kind == REPLICA_KIND_DIRECTORY)
         return 0;
-    if (has_returned(&op->entry, &sides->seen))
+    if (view_sides_has_returned(&op->entry, &sides->seen))
         sides->intent.kind = ENTRY_EDIT;
     if (!sides->seen.tombstone || !sides->intent.follows_commit)
         return 0;
 
     const int rv = find_departed(view, op, &departed);
-    if (rv != 0 || !has_returned(&op->entry, &departed)) {
+    if (rv != 0 || !view_sides_has_returned(&op->entry, &departed)) {
         replica_version_close(&departed);
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
     }

@@ -41,23 +41,23 @@ static struct file_version *writable(struct node_file *file)
 static int write_draft(struct node_file *file, struct file_version *version, const void *data, size_t n,
                        uint64_t offset)
 {
-    uint64_t growth;
+    struct file_quota_write admitted;
 
-    int rv = file_quota_begin(file, version, n == 0 ? 0 : offset + n, &growth);
+    int rv = file_quota_begin(file, version, n == 0 ? 0 : offset + n, &admitted);
     if (rv == 0)
         rv = replica_draft_write(version->draft, data, n, offset);
-    file_quota_end(file, growth);
+    file_quota_end(file, &admitted);
     return rv;
 }
 
 static int truncate_draft(struct node_file *file, struct file_version *version, uint64_t size)
 {
-    uint64_t growth;
+    struct file_quota_write admitted;
 
-    int rv = file_quota_begin(file, version, size, &growth);
+    int rv = file_quota_begin(file, version, size, &admitted);
     if (rv == 0)
         rv = replica_draft_truncate(version->draft, size);
-    file_quota_end(file, growth);
+    file_quota_end(file, &admitted);
     file_quota_note_truncation(file);
     return rv;
 }
@@ -65,12 +65,12 @@ static int truncate_draft(struct node_file *file, struct file_version *version, 
 static int allocate_draft(struct node_file *file, struct file_version *version, uint64_t offset, uint64_t n,
                           bool keep_size)
 {
-    uint64_t growth;
+    struct file_quota_write admitted;
 
-    int rv = file_quota_begin(file, version, keep_size ? 0 : offset + n, &growth);
+    int rv = file_quota_begin(file, version, keep_size ? 0 : offset + n, &admitted);
     if (rv == 0)
         rv = replica_draft_allocate(version->draft, offset, n, keep_size);
-    file_quota_end(file, growth);
+    file_quota_end(file, &admitted);
     return rv;
 }
 

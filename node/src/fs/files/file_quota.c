@@ -10,6 +10,7 @@
 
 #define ESTIMATE_RECORDS_MAX 256           /* `df` is not worth more than about a millisecond of the loop. */
 #define WRITE_BYTES          (1024 * 1024) /* With room for a usual write, only a larger allocation fails. */
+#define COUNTS_MAX           3             /* for one decision */
 
 struct account {
     struct replica_link link;
@@ -17,7 +18,6 @@ struct account {
     struct replica_view_quota known; /* as of the last step */
     uint64_t bound;           /* of the usage with the view's changes; UINT64_MAX until the first count */
     uint64_t admitted;        /* all growth so far, modulo 2^64 */
-    uint64_t unwritten;       /* the part of that which drafts may not show yet */
     uint64_t counted_changes; /* known.changes at the last count */
     uint64_t refused;         /* loop only; the growth that was last refused, at most WRITE_BYTES, or 0 */
     bool have_drafts_changed; /* since the last count began */
@@ -53,7 +53,40 @@ static void add_growth(struct account *account, uint64_t growth)
     account->have_drafts_changed = true;
 }
 
+/* Lock held. Concurrent writes of one file overlap in the space that they need, so only the furthest one counts. */
+static uint64_t find_admitted_size(const struct file_quotas *quotas, uint64_t draft)
+{
+    uint64_t size = 0;
+
+    REPLICA_LIST_EACH (struct file_quota_write, write, &quotas->writes, link)
+        if (write->draft == draft)
+            size = replica_max(size, write->size);
+    return size;
+}
+
+static uint64_t growth_of(uint64_t before, uint64_t size)
+{
+    return size - replica_min(replica_quota_of_size(before), size);
+}
+
 /* The loop */
+
+/* A write leaves the list only once its draft shows it, so the list is read first. */
+static uint64_t measure(struct replica_view_quota_hook *hook, uint64_t draft)
+{
+    struct file_quotas *quotas = (struct file_quotas *)hook;
+    uint64_t size;
+    int64_t mtime_ns;
+
+    pthread_mutex_lock(&quotas->lock);
+    const uint64_t admitted_size = find_admitted_size(quotas, draft);
+    pthread_mutex_unlock(&quotas->lock);
+
+    /* The commit reports a draft that cannot be read. */
+    if (replica_draft_glance(quotas->files->contents, draft, &size, &mtime_ns) != 0)
+        return admitted_size;
+    return replica_max(size, admitted_size);
+}
 
 static void remove_account(struct file_quotas *quotas, struct account *account)
 {
@@ -112,7 +145,7 @@ static int count_changes(struct file_quotas *quotas, struct account *account, st
     pthread_mutex_lock(&quotas->lock);
     const bool is_outdated =
         account->have_drafts_changed || account->counted_changes != account->known.changes;
-    const uint64_t written = account->admitted - account->unwritten;
+    const uint64_t admitted = account->admitted;
     account->have_drafts_changed = false;
     pthread_mutex_unlock(&quotas->lock);
 
@@ -124,8 +157,8 @@ static int count_changes(struct file_quotas *quotas, struct account *account, st
 
     pthread_mutex_lock(&quotas->lock);
     if (rv == 0)
-        account->bound = usage + (account->admitted - written);
-    if (rv != 0 || account->admitted != written)
+        account->bound = usage + (account->admitted - admitted);
+    if (rv != 0 || account->admitted != admitted)
         account->have_drafts_changed = true;
     account->counted_changes = account->known.changes;
     pthread_mutex_unlock(&quotas->lock);
@@ -149,9 +182,14 @@ static int decide(struct file_quotas *quotas, struct replica_view *view, uint64_
     if (account == NULL || check_fit(quotas, account, growth, adds) == 0)
         return 0;
 
-    int rv = count_changes(quotas, account, view);
-    if (rv == 0)
-        rv = check_fit(quotas, account, growth, adds);
+    /* A count may include a write that is admitted meanwhile, which the bound then has twice. The next count is exact, unless that
+     * happens again. Without such a write, it reads nothing. */
+    int rv = REPLICA_E_QUOTA;
+    for (int i = 0; i < COUNTS_MAX && rv == REPLICA_E_QUOTA; i++) {
+        rv = count_changes(quotas, account, view);
+        if (rv == 0)
+            rv = check_fit(quotas, account, growth, adds);
+    }
 
     if (rv == REPLICA_E_QUOTA)
         account->refused = replica_min(growth, WRITE_BYTES);
@@ -160,11 +198,16 @@ static int decide(struct file_quotas *quotas, struct replica_view *view, uint64_
 
 int file_quota_decide(struct node_file *file)
 {
-    const uint64_t growth = atomic_exchange(&file->wanted_growth, 0);
-    if (growth == 0)
+    struct file_quotas *quotas = &file->files->quotas;
+
+    const uint64_t size = atomic_exchange(&file->wanted_size, 0);
+    if (size == 0 || file->version->source != FILE_DRAFT)
         return 0;
-    return decide(&file->files->quotas, replica_view_find(views_of(file->files), &file->origin.view), growth,
-                  false);
+
+    /* Another write may have grown the file since. */
+    const uint64_t before = measure(&quotas->hook, replica_draft_number(file->version->draft));
+    return file_quota_check(file->files, replica_view_find(views_of(file->files), &file->origin.view),
+                            growth_of(before, size));
 }
 
 int file_quota_admit(struct node_file *file, struct replica_view *view, uint64_t size)
@@ -239,16 +282,6 @@ static int admit(struct replica_view_quota_hook *hook, struct replica_view *view
     return decide((struct file_quotas *)hook, view, growth, true);
 }
 
-static uint64_t measure(struct replica_view_quota_hook *hook, uint64_t draft)
-{
-    const struct file_quotas *quotas = (struct file_quotas *)hook;
-    uint64_t size;
-    int64_t mtime_ns;
-
-    /* The commit reports a draft that cannot be read. */
-    return replica_draft_glance(quotas->files->contents, draft, &size, &mtime_ns) == 0 ? size : 0;
-}
-
 void file_quota_init(struct node_files *files)
 {
     files->quotas.hook = (struct replica_view_quota_hook){.admit = admit, .measure = measure};
@@ -271,57 +304,66 @@ void file_quota_close(struct node_files *files)
 /* Writes */
 
 int file_quota_begin(struct node_file *file, const struct file_version *version, uint64_t size,
-                     uint64_t *ret_growth)
+                     struct file_quota_write *ret_write)
 {
     struct file_quotas *quotas = &file->files->quotas;
     uint64_t before;
     int64_t mtime_ns;
 
     /* A draft without a name is never committed. If it gets one, that edit is admitted. */
-    *ret_growth = 0;
+    *ret_write = (struct file_quota_write){0};
     if (!atomic_load(&quotas->has_accounts) || atomic_load(&version->unnamed))
         return 0;
 
     int rv = replica_draft_look(version->draft, &before, &mtime_ns);
-    if (rv != 0 || size <= replica_quota_of_size(before))
+    if (rv != 0 || growth_of(before, size) == 0)
         return rv;
-    const uint64_t growth = size - replica_quota_of_size(before);
+    const uint64_t draft = replica_draft_number(version->draft);
 
     pthread_mutex_lock(&quotas->lock);
     struct account *account = find_account(quotas, &file->origin.view);
-    if (account != NULL && fits(account, growth)) {
-        add_growth(account, growth);
-        account->unwritten += growth;
-        *ret_growth = growth;
-    } else if (account != NULL) {
-        atomic_store(&file->wanted_growth, growth);
+    const uint64_t growth = growth_of(replica_max(before, find_admitted_size(quotas, draft)), size);
+    if (account != NULL && growth > 0 && !fits(account, growth)) {
+        atomic_store(&file->wanted_size, size);
         rv = REPLICA_E_AGAIN;
+    } else if (account != NULL) {
+        if (growth > 0)
+            add_growth(account, growth);
+        *ret_write = (struct file_quota_write){.draft = draft, .size = size};
+        replica_list_append(&quotas->writes, &ret_write->link);
     }
     pthread_mutex_unlock(&quotas->lock);
     return rv;
 }
 
-static void note_change(struct node_file *file, uint64_t written)
+/* Lock held. The quota may have been removed during the change. */
+static void note_change(struct file_quotas *quotas, const struct node_file *file)
 {
-    struct file_quotas *quotas = &file->files->quotas;
-
-    pthread_mutex_lock(&quotas->lock);
     struct account *account = find_account(quotas, &file->origin.view);
-    if (account != NULL) { /* The quota may have been removed, and set again, during the write. */
-        account->unwritten -= replica_min(written, account->unwritten);
+    if (account != NULL)
         account->have_drafts_changed = true;
-    }
-    pthread_mutex_unlock(&quotas->lock);
 }
 
-void file_quota_end(struct node_file *file, uint64_t growth)
+void file_quota_end(struct node_file *file, struct file_quota_write *write)
 {
-    if (growth > 0)
-        note_change(file, growth);
+    struct file_quotas *quotas = &file->files->quotas;
+    if (write->size == 0)
+        return;
+
+    /* A write that has failed leaves the draft smaller than it was counted. */
+    pthread_mutex_lock(&quotas->lock);
+    replica_list_remove(&quotas->writes, &write->link);
+    note_change(quotas, file);
+    pthread_mutex_unlock(&quotas->lock);
 }
 
 void file_quota_note_truncation(struct node_file *file)
 {
-    if (atomic_load(&file->files->quotas.has_accounts))
-        note_change(file, 0);
+    struct file_quotas *quotas = &file->files->quotas;
+    if (!atomic_load(&quotas->has_accounts))
+        return;
+
+    pthread_mutex_lock(&quotas->lock);
+    note_change(quotas, file);
+    pthread_mutex_unlock(&quotas->lock);
 }

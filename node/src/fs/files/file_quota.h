@@ -17,8 +17,9 @@ struct file_quotas {
     struct replica_view_quota_hook hook;
     struct node_files *files;
     atomic_bool has_accounts; /* Without any, a write takes no lock. */
-    pthread_mutex_t lock;     /* the accounts; only the loop adds and removes them */
+    pthread_mutex_t lock;     /* both lists; only the loop adds and removes accounts */
     struct replica_list accounts;
+    struct replica_list writes; /* that are admitted, and that their drafts may not show yet */
 };
 
 /* Loop only. */
@@ -29,12 +30,17 @@ void file_quota_watch(struct node_files *files, const struct replica_id *view);
 /* Loop only, after each step. Brings the accounts up to date with commits and quotas. */
 void file_quota_follow(struct node_files *files);
 
-/* Any thread. The file's draft is about to have at least that size. Call file_quota_end with *ret_growth after the
- * change. Errors: AGAIN (call node_file_begin, which decides). */
+/* A change that may grow a draft. It lives on its thread's stack. */
+struct file_quota_write {
+    struct replica_link link;
+    uint64_t draft, size; /* 0: it needs no space. */
+};
+/* Any thread. The file's draft is about to have at least that size. Call file_quota_end after the change, and also after
+ * an error. Errors: AGAIN (call node_file_begin, which decides). */
 struct file_version;
 int file_quota_begin(struct node_file *file, const struct file_version *version, uint64_t size,
-                     uint64_t *ret_growth);
-void file_quota_end(struct node_file *file, uint64_t growth);
+                     struct file_quota_write *ret_write);
+void file_quota_end(struct node_file *file, struct file_quota_write *write);
 /* Any thread. The file's draft may have become smaller. */
 void file_quota_note_truncation(struct node_file *file);
 /* Loop only. Decides on the change for which file_quota_begin has returned AGAIN, if there was one. Errors: QUOTA,

@@ -120,11 +120,11 @@ struct node_file {
     struct file_group
         *group; /* … until its view is frozen; NULL: it is in none, as no view names its draft */
     struct replica_link link, among_open;
-    struct replica_list begins;     /* loop only; the first is under way */
-    _Atomic uint64_t program;       /* file_lease.h */
-    _Atomic uint64_t missed;        /* a bit for the offset of each read that waits for data */
-    atomic_bool is_traced;          /* as of node_file_use_open */
-    _Atomic uint64_t wanted_growth; /* of a change that waits for file_quota_decide; 0: none */
+    struct replica_list begins;   /* loop only; the first is under way */
+    _Atomic uint64_t program;     /* file_lease.h */
+    _Atomic uint64_t missed;      /* a bit for the offset of each read that waits for data */
+    atomic_bool is_traced;        /* as of node_file_use_open */
+    _Atomic uint64_t wanted_size; /* of a change that waits for file_quota_decide; 0: none */
 };
 
 /* files.c */

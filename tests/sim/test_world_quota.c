@@ -195,6 +195,69 @@ static void commits_that_do_not_grow_pass_over_the_quota(void **state)
     end();
 }
 
+static int link_names(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const char *const *names = context;
+    return replica_view_link(view, PATH(names[0]), PATH(names[1]), &(struct replica_id){{7}}, log);
+}
+
+/* Both writers then see the file under the names a and b. */
+static struct replica_content_id put_linked(void)
+{
+    static const char *const NAMES[] = {"a", "b"};
+    const struct replica_content_id content = put(WRITER, "a", LARGE);
+
+    assert_int_equal(world_edit(three.world, WRITER, &three.views[WRITER], link_names, (void *)NAMES), 0);
+    assert_int_equal(commit(WRITER), 0);
+    assert_int_equal(usage(), LARGE + ENTRY);
+    reload(WRITER);
+    reload(OTHER);
+    return content;
+}
+
+static void a_file_is_freed_if_two_writers_remove_its_names(void **state)
+{
+    (void)state;
+    for (uint64_t quota = 0; quota <= QUOTA; quota += QUOTA) {
+        begin_with(test_forget_soon);
+        assert_int_equal(set_quota(0, QUOTA), 0);
+        const struct replica_content_id content = put_linked();
+        assert_int_equal(set_quota(0, quota), 0);
+
+        remove_file(WRITER, "a");
+        remove_file(OTHER, "b");
+        assert_int_equal(commit(WRITER), 0);
+        assert_int_equal(commit(OTHER), 0);
+        assert_true(quota == 0 || usage() == 0);
+
+        world_run_for(three.world, 5000);
+        for (size_t node = 0; node < NODES; node++)
+            reload(node);
+        world_run_for(three.world, 300000);
+        assert_int_equal(copies_on_voters(&content), 0);
+        end();
+    }
+}
+
+static void a_name_that_its_remover_missed_still_counts(void **state)
+{
+    (void)state;
+    begin();
+    put_linked();
+
+    remove_file(WRITER, "a");
+    remove_file(WRITER, "b");
+    rename_file(OTHER, "b", "c");
+    assert_int_equal(commit(OTHER), 0);
+    assert_int_equal(commit(WRITER), 0);
+    assert_true(is_published("c"));
+    assert_int_equal(usage(), LARGE);
+
+    put(WRITER, "more", 2 * LARGE + 1);
+    assert_int_equal(commit(WRITER), REPLICA_E_QUOTA);
+    end();
+}
+
 static void a_tag_uses_nothing_of_the_quota(void **state)
 {
     (void)state;
@@ -569,6 +632,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_commit_fits_up_to_the_last_byte),
         cmocka_unit_test(commits_that_do_not_grow_pass_over_the_quota),
+        cmocka_unit_test(a_file_is_freed_if_two_writers_remove_its_names),
+        cmocka_unit_test(a_name_that_its_remover_missed_still_counts),
         cmocka_unit_test(a_tag_uses_nothing_of_the_quota),
         cmocka_unit_test(files_that_were_set_aside_use_nothing),
         cmocka_unit_test(a_voter_that_is_behind_counts_earlier_commits),

@@ -54,6 +54,10 @@ struct gossip_peer {
     struct quorum_readiness readiness;
     struct gossip_revocation revocation;
     struct purge_returns returns;
+    struct {
+        uint64_t commits_n;
+        bool is_committing; /* for one volume at a time */
+    } nameless;
 };
 
 int peer_request(struct gossip_peer *peer, const struct gossip_peer_event *event,
@@ -85,6 +89,10 @@ int peer_traces_attach(struct gossip_peer *peer, uint64_t seed);
 
 /* anchors.c: tells membership which nodes this one depends on. */
 void peer_anchors_update(struct gossip_peer *peer, uint64_t now_ms);
+
+/* nameless.c: frees the linked files that have no name left. Errors: those of the store. */
+int peer_nameless_tick(struct gossip_peer *peer, struct gossip_update *update);
+void peer_nameless_take_answers(struct gossip_peer *peer, struct gossip_update *update);
 
 /* addresses.c: membership hears where an earlier life found others; this life keeps that up to date. */
 int peer_addresses_recall(struct gossip_peer *peer);

@@ -434,6 +434,8 @@ static int timer(struct gossip_peer *peer, const struct gossip_peer_event *event
     if (rv == 0)
         rv = replication_timer(peer, event, update);
     if (rv == 0)
+        rv = peer_nameless_tick(peer, update);
+    if (rv == 0)
         rv = lock_tick(&peer->locks);
     if (rv == 0)
         rv = to_quorum(peer, GOSSIP_QUORUM_EVENT_TIMER, event, NULL, update);
@@ -659,6 +661,7 @@ int gossip_peer_step(struct gossip_peer *peer, const struct gossip_peer_event *e
     if (rv == 0)
         rv = finish_step(peer, event, update);
     lock_arbiter_take_answers(&peer->locks);
+    peer_nameless_take_answers(peer, update);
     bucket_call_take_answers(peer->bucket);
     planner_tree_take_answers(peer->swarm->planner, update);
     traces_replay_take_answers(peer->swarm->traces, update);

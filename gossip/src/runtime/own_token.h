@@ -14,7 +14,8 @@ enum own_token_owner {
     OWN_TOKEN_PLANNER = 3,
     OWN_TOKEN_SWARM = 4,
     OWN_TOKEN_TRACES = 5,
-    OWN_TOKEN_LOCKS = 6
+    OWN_TOKEN_LOCKS = 6,
+    OWN_TOKEN_NAMELESS = 7
 };
 
 #define OWN_TOKEN(owner, number) ((uint64_t)(owner) << OWN_TOKEN_SHIFT | (number))

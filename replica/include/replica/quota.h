@@ -1,8 +1,9 @@
 /* quota: the *usage* of a volume, and whether a proposal would take it over a quota.
  *
- * Each live entry uses its size, but at least REPLICA_QUOTA_ENTRY_MIN. A file with hard links counts once, and each
- * of its names is an entry too. The root, tags, history and the files that were set aside use nothing. The usage is one
- * of the running totals of the map, so a check reads only the targets of the proposal. Pure. */
+ * The usage depends only on the tree that users see. Each file, directory and symbolic link uses its size, but at least
+ * REPLICA_QUOTA_ENTRY_MIN, and each further name of a file uses that minimum. The root, tags, history and the files that
+ * were set aside use nothing. The usage is one of the running totals of the map (map/map_usage.h), so a check reads only
+ * the targets of the proposal. Pure. */
 #ifndef REPLICA_QUOTA_H
 #define REPLICA_QUOTA_H
 
@@ -20,18 +21,19 @@ static inline uint64_t replica_quota_of_size(uint64_t size)
 }
 /* Whether the target lies in a directory with a name of replica_view_aside_name, or is one. */
 bool replica_quota_is_set_aside(const struct replica_target_name *name);
-/* The usage of a live entry at that target. */
+/* The usage of an entry that is shown at that target. */
 uint64_t replica_quota_of_entry(const struct replica_target_name *name, const struct replica_entry *entry);
-/* The usage of the target at that place of the map; 0 if it is not live. Errors: CORRUPT, IO, NOMEM. */
+/* The usage of what is shown of the target at that place of the map. Errors: CORRUPT, IO, NOMEM. */
 int replica_quota_of_target(const struct replica_map *map, const struct replica_target_name *name,
-                            uint64_t apply_seq, uint64_t *ret_usage);
+                            uint64_t apply_seq, size_t *reads, uint64_t *ret_usage);
 
-/* The usage of the applied state. While the totals are uncounted, it is an estimate: the size of the files. */
+/* The usage of the applied state. While the totals are uncounted, it is an estimate. */
 uint64_t replica_quota_usage(const struct replica_volume *volume);
-/* Counts a piece of the map if the totals are uncounted, as they are after an upgrade from a release without quotas.
- * Commits may be applied between the calls. AGAIN until 0. Errors: BUSY (a commit is being applied; call again
- * later), CORRUPT, IO, NOMEM. */
+/* Counts a piece of the map if the totals are uncounted, as they are after an upgrade or an image. Commits may be applied
+ * between the calls. AGAIN until 0. Errors: BUSY (a commit is being applied; call again later), CORRUPT, IO, NOMEM. */
 int replica_quota_count(struct replica_volume *volume, size_t *reads);
+/* Makes the totals uncounted. Commits then take fewer reads, until the next count begins. */
+void replica_quota_forget(struct replica_volume *volume);
 
 /* Caller-owned; zero it at first. */
 struct replica_quota_check {

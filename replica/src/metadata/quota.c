@@ -50,30 +50,23 @@ uint64_t replica_quota_of_entry(const struct replica_target_name *name, const st
     /* Otherwise the remains of a killed job would take the space that its retry needs. */
     if (replica_quota_is_set_aside(name))
         return 0;
-    return replica_quota_of_size(entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
-}
 
-int replica_quota_of_target(const struct replica_map *map, const struct replica_target_name *name,
-                            uint64_t apply_seq, uint64_t *ret_usage)
-{
-    struct replica_version version = {0};
+    const uint64_t usage = replica_quota_of_size(entry->kind == REPLICA_KIND_FILE ? entry->size : 0);
 
-    int rv = replica_map_get(map, name, apply_seq, &version);
-    if (rv == 0 && !version.tombstone) {
-        *ret_usage = replica_quota_of_entry(name, &version.entry);
-    } else if (rv == 0 || rv == REPLICA_E_NOTFOUND) {
-        *ret_usage = 0;
-        rv = 0;
-    }
-
-    replica_version_close(&version);
-    return rv;
+    /* With its first name, an object uses as much as a file that has never had another name. */
+    if (name->target == REPLICA_TARGET_OBJECT)
+        return usage - REPLICA_QUOTA_ENTRY_MIN;
+    return usage;
 }
 
 uint64_t replica_quota_usage(const struct replica_volume *volume)
 {
-    const struct replica_totals *totals = &replica_volume_state(volume)->totals;
-    return replica_min(totals->is_uncounted ? totals->bytes : totals->usage, REPLICA_QUOTA_MAX);
+    const uint64_t usage = replica_volume_state(volume)->totals.usage;
+
+    /* Removals can take an estimate below zero. */
+    if (usage > INT64_MAX && replica_volume_state(volume)->totals.is_uncounted)
+        return 0;
+    return replica_min(usage, REPLICA_QUOTA_MAX);
 }
 
 static int add_op(struct replica_quota_check *check, const struct replica_volume *volume,
@@ -84,8 +77,8 @@ static int add_op(struct replica_quota_check *check, const struct replica_volume
     uint64_t replaced = 0;
 
     if (check->is_exact) {
-        const int rv = replica_quota_of_target(replica_volume_map(volume), &name, check->seq, &replaced);
-        *reads += 1;
+        const int rv =
+            replica_quota_of_target(replica_volume_map(volume), &name, check->seq, reads, &replaced);
         if (rv != 0)
             return rv;
     }

@@ -135,6 +135,21 @@ static int write_through(struct replica_view *view, struct replica_path full,
     return rv != 0 ? rv : view_record_put(view, &name, false, &link, log);
 }
 
+/* replaced may be NULL. */
+static int admit_entry(struct replica_view *view, const struct replica_entry *entry,
+                       const struct replica_version *replaced)
+{
+    const struct replica_entry link = {.kind = REPLICA_KIND_LINK};
+
+    if (replaced == NULL)
+        return view_quota_admit(view, entry, NULL);
+
+    /* A file with other names stays, so only its name is replaced. */
+    if (replaced->links > 1)
+        return view_quota_admit(view, entry, &link);
+    return view_quota_admit(view, entry, &replaced->entry);
+}
+
 typedef int (*put_fn)(struct replica_view *view, struct replica_path full,
                       const struct replica_version *existing, const struct replica_entry *entry, bool kept,
                       struct replica_kv_batch *log);
@@ -172,7 +187,7 @@ static int put(struct replica_view *view, struct replica_path path, const struct
     /* The writes to a file that stays are admitted one by one. A restore may copy before it removes, so only its commit
      * is checked. */
     if (rv == 0 && !kept && path.size > 0 && (is_new || put_records == replace))
-        rv = view_quota_admit(view, entry, is_new ? NULL : &existing.entry);
+        rv = admit_entry(view, entry, is_new ? NULL : &existing);
 
     view->is_writing = view->info.options.flags & REPLICA_VIEW_SHARED && view->tentative.low == 0 &&
                        entry->kind == REPLICA_KIND_FILE &&
@@ -444,8 +459,6 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
                                         : rv;
     }
     if (rv == 0)
-        rv = view_quota_admit(view, &link, NULL);
-    if (rv == 0 && replica_id_is_zero(&version.object)) /* Its first name becomes an entry of its own too. */
         rv = view_quota_admit(view, &link, NULL);
     if (rv == 0 && replica_id_is_zero(&version.object)) { /* its first second name */
         name = (struct replica_target_name){.target = REPLICA_TARGET_OBJECT, .object = *object};

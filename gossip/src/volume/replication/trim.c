@@ -11,6 +11,7 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "replica/quota.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/floor.h"
 #include "volume/replication/image.h"
 #include "volume/replication/lean.h"
@@ -144,14 +145,16 @@ static int truncate_some(struct gossip_replication *replication, struct attached
 static int count_usage(const struct gossip_replication *replication, struct attached_volume *attached,
                        struct gossip_update *update)
 {
-    if (!replica_volume_state(attached->volume)->totals.is_uncounted ||
-        gossip_control_volume(replication->control, &attached->id)->quota == 0)
+    if (gossip_control_volume(replication->control, &attached->id)->quota == 0) {
+        replica_quota_forget(attached->volume);
         return 0;
+    }
 
     const int rv = replica_quota_count(attached->volume, &update->reads);
     if (rv != REPLICA_E_AGAIN && rv != REPLICA_E_BUSY)
         return rv;
 
+    activity_mark(attached);
     update->again = true;
     return 0;
 }

@@ -95,12 +95,6 @@ void map_apply_subtract_trees(struct replica_totals *totals);
 int map_apply_over(const struct replica_map *map, const struct replica_apply *apply,
                    const struct replica_op *op, const struct replica_version *before,
                    struct replica_kv_batch *pending, struct replica_totals *totals);
-/* As replica_map_apply. The filter is NULL, or has all targets of the map and receives the op's (map/map_filter.h). */
-struct map_filter;
-int map_apply_filtered(const struct replica_map *map, struct map_filter *filter,
-                       const struct replica_apply *apply, const struct replica_op *op,
-                       struct replica_kv_batch *pending, struct replica_totals *totals,
-                       struct replica_map_run *run, size_t *reads);
 /* Records that a directory has n live names from seq on. */
 void map_apply_put_children(const struct replica_map *map, struct replica_path dir, uint64_t seq, uint64_t n,
                             struct replica_kv_batch *pending);

@@ -2,6 +2,7 @@
 #include "metadata/map/map.h"
 
 #include "metadata/map/map_filter.h"
+#include "metadata/map/map_usage.h"
 #include "replica/error.h"
 #include "replica/lean.h"
 #include "replica/merkle.h"
@@ -455,10 +456,10 @@ int map_apply_over(const struct replica_map *map, const struct replica_apply *ap
                : 0;
 }
 
-int map_apply_filtered(const struct replica_map *map, struct map_filter *filter,
-                       const struct replica_apply *apply, const struct replica_op *op,
-                       struct replica_kv_batch *pending, struct replica_totals *totals,
-                       struct replica_map_run *run, size_t *reads)
+int map_apply_reviewed(const struct replica_map *map, struct map_filter *filter,
+                       struct map_usage_review *review, const struct replica_apply *apply,
+                       const struct replica_op *op, struct replica_kv_batch *pending,
+                       struct replica_totals *totals, struct replica_map_run *run, size_t *reads)
 {
     const struct replica_target_name name = {.target = op->target, .path = op->path, .object = op->object};
     struct counting counting = {map, apply, pending, reads};
@@ -470,8 +471,13 @@ int map_apply_filtered(const struct replica_map *map, struct map_filter *filter,
              ? REPLICA_E_NOTFOUND
              : get_before(map, apply->apply_seq, &name, run, &before);
     *reads += 2;
-    if (rv == 0 || rv == REPLICA_E_NOTFOUND) {
-        const int change = map_apply_over(map, apply, op, rv == 0 ? &before : NULL, pending, totals);
+    const struct replica_version *met = rv == 0 ? &before : NULL;
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = 0;
+    if (rv == 0 && review != NULL)
+        rv = map_usage_review_note(review, op, met);
+    if (rv == 0) {
+        const int change = map_apply_over(map, apply, op, met, pending, totals);
         const bool is_in_run = change != 0 || (map_time_is_kept(op) && op->path.size > 0);
         rv = is_in_run ? map_apply_run_add(run, op->path, change, write_children, &counting) : 0;
     }
@@ -485,7 +491,7 @@ int replica_map_apply(const struct replica_map *map, const struct replica_apply 
                       const struct replica_op *op, struct replica_kv_batch *pending,
                       struct replica_totals *totals, struct replica_map_run *run, size_t *reads)
 {
-    return map_apply_filtered(map, NULL, apply, op, pending, totals, run, reads);
+    return map_apply_reviewed(map, NULL, NULL, apply, op, pending, totals, run, reads);
 }
 
 int replica_map_state_hash(const struct replica_map *map, uint64_t apply_seq,

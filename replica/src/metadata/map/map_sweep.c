@@ -20,8 +20,27 @@ struct sweeping {
     bool has_extended; /* Otherwise no version needs that lookup. */
 };
 
+/* Whether a name leads to the object in any state from seq on. */
+static int has_link_since(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                          bool *ret_has)
+{
+    struct map_key prefix;
+
+    const int rv = map_show_has_link(map, object, MAP_NOW, ret_has);
+    if (rv != 0 || *ret_has)
+        return rv;
+
+    /* Each later record says that a name has come or gone. */
+    map_key_start(&prefix, 'n', &map->volume);
+    map_key_append(&prefix, object->bytes, sizeof object->bytes);
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE);
+    while (!*ret_has && replica_scan_next(&scan))
+        *ret_has = ~map_key_number(&scan) > seq;
+    return replica_scan_end(&scan);
+}
+
 /* A directory's tombstone is what its entry is shown by while anything lives below it; an object's, while a
- * name leads to it. */
+ * name leads to it, also in the history. */
 static int is_needed(struct sweeping *sweeping, const uint8_t *key, size_t n, bool *ret_needed)
 {
     const size_t head = 1 + REPLICA_ID_SIZE;
@@ -33,7 +52,7 @@ static int is_needed(struct sweeping *sweeping, const uint8_t *key, size_t n, bo
     if (rv != 0)
         return rv;
     return name.target == REPLICA_TARGET_OBJECT
-               ? map_show_has_link(sweeping->map, &name.object, MAP_NOW, ret_needed)
+               ? has_link_since(sweeping->map, &name.object, sweeping->sweep->contents_seq, ret_needed)
                : map_below_has(sweeping->map, sweeping->inner, name.path, MAP_NOW, ret_needed);
 }
 

@@ -5,6 +5,7 @@
 #include "metadata/map/map_filter.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/quota.h"
 #include "replica/volume_mark.h"
 
 #include <assert.h>
@@ -211,9 +212,10 @@ void replica_volume_destroy(struct replica_volume **volume)
     replica_buffer_close(&(*volume)->clearing);
     replica_set_close(&(*volume)->purge.unrecorded);
     map_filter_destroy(&(*volume)->imported);
-    free((*volume)->job.work);
+    volume_free_work(*volume);
     free((*volume)->sweep);
-    free((*volume)->count);
+    replica_quota_forget(*volume);
+    nameless_end_search(*volume);
     free((*volume)->kept_seqs);
     free(*volume);
     *volume = NULL;
@@ -227,6 +229,15 @@ const struct replica_volume_state *replica_volume_state(const struct replica_vol
 const struct replica_map *replica_volume_map(const struct replica_volume *volume)
 {
     return &volume->map;
+}
+
+void volume_adopt_totals(struct replica_volume *volume, const struct replica_totals *totals)
+{
+    volume->state.totals = *totals;
+
+    /* No review has seen how that state came about (map/map_usage.h). */
+    replica_quota_forget(volume);
+    volume->nameless.is_searched = false;
 }
 
 /* Deltas in the log */

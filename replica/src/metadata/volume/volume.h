@@ -3,6 +3,7 @@
 #define REPLICA_SRC_VOLUME_H
 
 #include "metadata/map/map.h"
+#include "metadata/map/map_usage.h"
 #include "metadata/volume/log_key.h"
 #include "replica/history.h"
 #include "replica/horizon.h"
@@ -22,6 +23,8 @@ enum volume_done {
 struct volume_work {
     struct replica_delta delta; /* points into the job's record */
     struct replica_map_run run;
+    struct map_usage_review review;
+    bool is_in_map; /* Only the review is left. */
 };
 
 /* The delta that is being applied, in pieces: one of 300,000 changes takes many steps. While it is active,
@@ -119,6 +122,23 @@ void lean_end(struct replica_volume *volume, bool has_missed_trees, struct repli
 /* quota.c. The usage is stored beside each checkpoint. Errors: CORRUPT, IO, NOMEM. */
 void quota_save_usage(const struct replica_volume *volume, struct replica_kv_batch *log);
 int quota_load_usage(struct replica_volume *volume);
+/* As replica_quota_forget, if the usage may have changed without the state hash. It forgets the stored usage too. */
+void quota_discard_usage(struct replica_volume *volume, struct replica_kv_batch *log);
+/* Commits come from peers, so the sets of their targets need a hash that these cannot predict. */
+uint64_t quota_hash_seed(const struct replica_volume *volume);
+
+/* nameless.c */
+struct volume_nameless {
+    bool is_searched;               /* Nothing can have left a nameless object since the last search began. */
+    struct nameless_search *search; /* NULL: none is running. */
+    uint64_t paused_until_ms;
+};
+void nameless_end_search(struct replica_volume *volume);
+
+/* The volume has got a state without applying its commits, as from an image. */
+void volume_adopt_totals(struct replica_volume *volume, const struct replica_totals *totals);
+/* Frees what only a running job needs. */
+void volume_free_work(struct replica_volume *volume);
 
 struct replica_volume {
     struct replica_volume_state state;
@@ -159,6 +179,7 @@ struct replica_volume {
     struct volume_places places;
     struct volume_bookkeeping bookkeeping;
     struct volume_purge purge;
+    struct volume_nameless nameless;
     uint64_t fill_seq; /* The place at which a lean replica got the trees, and which is no commit; or 0. */
     bool has_missed_trees; /* Before that, trees were removed that it never had. */
     /* All targets of the map while an archive is imported, and otherwise NULL. The volume owns it. */

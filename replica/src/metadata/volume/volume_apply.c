@@ -4,6 +4,7 @@
 #include "replica/lean.h"
 #include "replica/mutant.h"
 #include "replica/origin.h"
+#include "replica/quota.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -52,9 +53,19 @@ static int job_start(struct replica_volume *volume, struct replica_content_id *r
     job->totals = volume->state.totals;
     job->work->run.any = false;
     job->work->run.gap_seq = 0;
+    job->work->review.targets.seed = quota_hash_seed(volume);
+    job->work->review.skips_directories = job->totals.is_uncounted && volume->count == NULL;
     job->is_purge = false;
     job->active = true;
     return 0;
+}
+
+void volume_free_work(struct replica_volume *volume)
+{
+    if (volume->job.work != NULL)
+        map_usage_targets_close(&volume->job.work->review.targets);
+    free(volume->job.work);
+    volume->job.work = NULL;
 }
 
 static int job_finish(struct replica_volume *volume, struct replica_kv_batch *log,
@@ -81,6 +92,10 @@ static int job_finish(struct replica_volume *volume, struct replica_kv_batch *lo
     replica_volume_settle(volume);
     replica_volume_mark_map(volume, state->applied_seq, map);
     state->totals = job->totals;
+    if (job->work->review.needs_count)
+        replica_quota_forget(volume);
+    if (job->work->review.has_nameless)
+        volume->nameless.is_searched = false;
     volume_bookkeeping_note(volume, &job->work->delta);
     purge_note_commit(volume, job->work->delta.stamp_hlc, job->is_purge, log);
     replica_volume_proposal_remove(volume, &job->work->delta.commit, log);
@@ -89,8 +104,7 @@ static int job_finish(struct replica_volume *volume, struct replica_kv_batch *lo
     if (job->work->delta.ops == NULL && job->list_size > 0)
         replica_volume_need(volume, &job->work->delta.commit, &job->work->delta.ops_content, log);
     job->active = false;
-    free(job->work);
-    job->work = NULL;
+    volume_free_work(volume);
     replica_buffer_close(&job->ops);
     return 0;
 }
@@ -140,8 +154,8 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
             replica_lean_omits(&(struct replica_target_name){op.target, op.path, op.object});
         rv = job->done == VOLUME_DONE || is_omitted
                  ? 0
-                 : map_apply_filtered(&volume->map, volume->imported, &apply, &op, map, &job->totals,
-                                      &job->work->run, reads);
+                 : map_apply_reviewed(&volume->map, volume->imported, &job->work->review, &apply, &op, map,
+                                      &job->totals, &job->work->run, reads);
         if (rv != 0)
             return rv;
         job->is_purge = job->is_purge || replica_purge_has_path(op.path);
@@ -154,6 +168,24 @@ static int job_piece(struct replica_volume *volume, size_t *reads, struct replic
     if (reader.offset < reader.size)
         return REPLICA_E_AGAIN;
     rv = replica_map_apply_end(&volume->map, &apply, &job->work->run, map, reads);
+    if (rv != 0)
+        return rv;
+
+    /* A review reads what this piece has written, so it needs a call of its own. */
+    job->work->is_in_map = true;
+    if (job->work->review.targets.waiting.n > 0)
+        return REPLICA_E_AGAIN;
+    return job_finish(volume, log, map);
+}
+
+/* One piece of the review; REPLICA_E_AGAIN while targets remain. */
+static int job_review(struct replica_volume *volume, size_t *reads, struct replica_kv_batch *log,
+                      struct replica_kv_batch *map)
+{
+    struct replica_volume_job *job = &volume->job;
+
+    const int rv = map_usage_review_some(&job->work->review, &volume->map, volume->state.applied_seq + 1,
+                                         reads, &job->totals.usage);
     if (rv != 0)
         return rv;
     return job_finish(volume, log, map);
@@ -181,7 +213,10 @@ int replica_volume_apply(struct replica_volume *volume, size_t *reads, struct re
         if (rv != 0)
             return rv;
     }
-    rv = job_piece(volume, reads, log, map);
+    if (volume->job.work->is_in_map)
+        rv = job_review(volume, reads, log, map);
+    else
+        rv = job_piece(volume, reads, log, map);
     if (rv != 0)
         return rv;
     return state->applied_seq < state->ordered_seq && state->applied_seq < volume->order_synced

@@ -176,7 +176,7 @@ static int adopt_snapshot(struct step *step)
     (void)replica_vector_set(&state->base, &import->options.actor, import->seq);
     state->stored = state->committed = state->ordered = state->applied = state->base;
     state->base_seq = state->ordered_seq = state->applied_seq = volume->order_synced = import->seq;
-    state->totals = import->snapshot.totals;
+    volume_adopt_totals(volume, &import->snapshot.totals);
     state->last_commit_ms = import->last_commit_ms;
     purge_note_image(volume, false, step->log);
     replica_volume_write_head(volume, step->log);

@@ -522,7 +522,7 @@ int replica_image_adopt(struct replica_volume *volume, const struct replica_imag
     if (state->map_lost)
         state->swept_seq = state->applied_seq;
     state->map_lost = false;
-    state->totals = progress->merged;
+    volume_adopt_totals(volume, &progress->merged);
     if (keeps_history)
         summarize_fill(volume, log);
     if (fills(volume, image))

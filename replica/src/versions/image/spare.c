@@ -90,7 +90,7 @@ int replica_spare_adopt(struct replica_volume *volume, const struct replica_imag
     state->map_lost = false;
     state->applied_seq = image->apply_seq;
     state->applied = state->applied_seq == state->ordered_seq ? state->ordered : image->applied;
-    state->totals = progress->merged;
+    volume_adopt_totals(volume, &progress->merged);
     state->last_commit_ms = image->last_commit_ms;
     state->swept_floor = image->floor;
     if (state->swept_seq < image->apply_seq)

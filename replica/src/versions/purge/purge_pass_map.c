@@ -107,6 +107,10 @@ static int erase_version(void *context, const struct purge_item *item)
         rv = subtract_history(pass, item);
     map_reference_forget(&pass->volume->map, item->key, item->key_n, item->version, erasing->map);
     put_tombstone(item, erasing->map);
+
+    /* A removed object may still have names, which now show nothing. */
+    if (item->name.target == REPLICA_TARGET_OBJECT)
+        quota_discard_usage(pass->volume, erasing->log);
     return rv != 0 ? rv : purge_pass_note_entry(pass, entry, erasing->log);
 }
 

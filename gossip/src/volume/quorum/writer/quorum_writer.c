@@ -555,8 +555,7 @@ static int advance(struct gossip_quorum *quorum, struct commit *commit,
         update->again = true; /* The views of a group all begin at once. */
         return 0;
     }
-    if ((view != NULL || commit->is_detached || commit->role == COMMIT_MERGED ||
-         commit->tag.action == REPLICA_TAG_CATALOG) &&
+    if ((view != NULL || commit->is_detached || commit->role == COMMIT_MERGED || commit->has_no_view) &&
         commit->phase == COMMIT_BUILDING)
         return quorum_writer_build(quorum, commit, view, event, update);
     if ((view != NULL || commit->is_detached) && commit->phase == COMMIT_UPLOADING)
@@ -721,9 +720,8 @@ int quorum_writer_event(struct gossip_quorum *quorum, const struct gossip_quorum
     int rv = 0;
     if (event->kind == GOSSIP_QUORUM_EVENT_START)
         return quorum_writer_resume_all(quorum, update);
-    if (event->kind == GOSSIP_QUORUM_EVENT_COMMIT && event->ops != NULL &&
-        event->ops->tag.action == REPLICA_TAG_CATALOG)
-        return quorum_writer_given_catalog(quorum, event, update);
+    if (event->kind == GOSSIP_QUORUM_EVENT_COMMIT && event->ops != NULL && replica_id_is_zero(&event->view))
+        return quorum_writer_given_without_view(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_COMMIT)
         return request_commit(quorum, event, update);
     if (event->kind == GOSSIP_QUORUM_EVENT_SETTLED)

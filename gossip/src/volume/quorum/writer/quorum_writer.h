@@ -142,6 +142,7 @@ struct commit {
     struct replica_id former_view;
     struct commit_caller *callers, *later; /* of this commit, and of the next one; at most CALLERS_MAX each */
     size_t callers_n, later_n;
+    bool has_no_view;                              /* quorum_writer_given_without_view */
     struct replica_message message, later_message; /* of this commit, and of the next one */
     /* replica/condition.h; of this commit, and of the next one. More may be added until the proposal is made. */
     struct replica_buffer conditions, later_conditions;
@@ -285,9 +286,10 @@ bool quorum_writer_given_refuses(const struct gossip_quorum *quorum, const struc
 int quorum_writer_given_freeze(const struct gossip_quorum *quorum, struct commit *commit,
                                struct replica_view *view, const struct replica_id *id,
                                const struct replica_op_list *ops, struct gossip_update *update);
-/* Begins a catalog commit (replica/catalog.h). It has no view and no journal, so a restart forgets it. */
-int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                                struct gossip_update *update);
+/* Begins a voter's own commit, as of the catalog (replica/catalog.h). It has no file data, no view and no journal, so a
+ * restart forgets it. */
+int quorum_writer_given_without_view(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                     struct gossip_update *update);
 /* Moves the ops of a commit that has ended into an empty list, so that they can be committed again. */
 void quorum_writer_given_take(struct commit *commit, struct replica_op_list *ret_list);
 /* The commit has ended. A supplied list cannot be built again, so callers that still wait for it get an error. */

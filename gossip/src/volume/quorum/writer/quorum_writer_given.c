@@ -66,8 +66,8 @@ int quorum_writer_given_freeze(const struct gossip_quorum *quorum, struct commit
     return rv;
 }
 
-int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
-                                struct gossip_update *update)
+int quorum_writer_given_without_view(struct gossip_quorum *quorum, const struct gossip_quorum_event *event,
+                                     struct gossip_update *update)
 {
     const struct attached_volume *attached = attached_volume_find(quorum->table, &event->volume);
     struct replica_id id;
@@ -80,6 +80,8 @@ int quorum_writer_given_catalog(struct gossip_quorum *quorum, const struct gossi
         return 0;
     }
     commit->id = id;
+    commit->has_no_view = true;
+    replica_delta_merge_message(&commit->message, event->commit_message);
     commit->deps = replica_volume_state(attached->volume)->applied;
     quorum_writer_enter(commit, COMMIT_BUILDING);
     commit->callers[commit->callers_n++] = (struct commit_caller){

@@ -17,8 +17,7 @@
 
 bool quorum_writer_upload_is_due(const struct gossip_quorum *quorum, const struct commit *commit)
 {
-    return commit->role != COMMIT_MERGED &&
-           !(commit->is_given && commit->tag.action == REPLICA_TAG_CATALOG) &&
+    return commit->role != COMMIT_MERGED && !commit->has_no_view &&
            quorum->bucket_ops->find(quorum->bucket, &commit->volume) != NULL;
 }
 

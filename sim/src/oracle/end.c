@@ -230,7 +230,6 @@ struct walk {
     const struct replica_volume *volume;
     char path[REPLICA_PATH_MAX + 1];
     char lacks[REPLICA_PATH_MAX + 1]; /* the last file without its bytes */
-    uint64_t aside_bytes;             /* of the files that were set aside */
 };
 
 static void walk_directory(struct walk *walk, size_t size);
@@ -249,8 +248,6 @@ static int walk_entry(void *context, struct replica_path name, const struct repl
             REPLICA_CONTENTS_FILLED &&
         !oracle_bucket_covers(walk->volume, &blob->content) && !replica_contents_origin_is(&blob->content))
         strcpy(walk->lacks, walk->path);
-    if (version->entry.kind == REPLICA_KIND_FILE && strstr(walk->path, "lost+found-") != NULL)
-        walk->aside_bytes += version->entry.size;
     if (version->entry.kind == REPLICA_KIND_DIRECTORY)
         walk_directory(walk, size + name.size);
     walk->path[size > 0 ? size - 1 : 0] = '\0';
@@ -292,30 +289,6 @@ static void check_bytes(struct world *world, size_t node)
     }
 }
 
-/* Replicas reach a state by different ways: from the log, by an image, or through a restart. */
-static void check_usage(struct world *world, size_t node, size_t v)
-{
-    struct walk walk = {.world = world, .node = node, .volume = oracle_replica(world, node, v)};
-    const struct replica_totals *own = &replica_volume_state(walk.volume)->totals;
-
-    if (own->usage < own->bytes)
-        walk_directory(&walk, 0);
-    if (own->is_uncounted || own->usage + walk.aside_bytes < own->bytes)
-        world_fail(world, "node %zu has lost the usage of a volume", node);
-
-    for (size_t other = 0; other < node; other++) {
-        const struct replica_volume *volume =
-            rest_counts(world, other) ? oracle_replica(world, other, v) : NULL;
-        if (volume == NULL)
-            continue;
-
-        const struct replica_totals *theirs = &replica_volume_state(volume)->totals;
-        if (memcmp(own->state_hash, theirs->state_hash, REPLICA_HASH_SIZE) == 0 &&
-            own->usage != theirs->usage)
-            world_fail(world, "nodes %zu and %zu have the same state, but not the same usage", other, node);
-    }
-}
-
 static void check_node(struct world *world, size_t node)
 {
     for (size_t v = 0; v < world->oracle->volumes_n; v++) {
@@ -328,7 +301,7 @@ static void check_node(struct world *world, size_t node)
         if (replica_map_state_hash(replica_volume_map(volume), state->applied_seq, hash) != 0 ||
             memcmp(hash, state->totals.state_hash, sizeof hash) != 0)
             world_fail(world, "node %zu: the running state hash is not that of a full scan", node);
-        check_usage(world, node, v);
+        oracle_usage_end(world, node, v);
         oracle_times_end(world, node, v);
     }
 }

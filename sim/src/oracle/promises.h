@@ -204,6 +204,9 @@ void ledger_each_op(const struct delta_seen *delta, int (*visit)(void *context, 
 
 /* times.c: compares a node's replica with an equal one of a lower node. */
 void oracle_times_end(struct world *world, size_t node, size_t volume);
+/* usage.c. The first says why a replica is not at rest yet, or returns NULL. */
+const char *oracle_usage_at_rest(const struct world *world, size_t node, size_t volume);
+void oracle_usage_end(struct world *world, size_t node, size_t volume);
 
 /* replica.c */
 void oracle_replica_look(struct world *world, size_t node, size_t volume);

@@ -135,6 +135,9 @@ static bool replica_is_quiet(struct quiet *quiet, size_t node, size_t volume)
     if (oracle_is_voter(quiet->world, node, volume) &&
         !replica_vector_covers(&state->held, &state->committed))
         return false;
+    quiet->why = oracle_usage_at_rest(quiet->world, node, volume);
+    if (quiet->why != NULL)
+        return false;
     quiet->why = "vectors differ";
     if (quiet->first[volume] == NULL)
         quiet->first[volume] = &state->applied;

@@ -23,6 +23,7 @@
 #define NEWCOMERS_PERCENT  30
 #define LEFTOVERS_PERCENT  30
 #define RIVALS_PERCENT     30
+#define LINKS_PERCENT      25
 #define NAT_PERCENT        25
 #define FREEING_PERCENT    50
 #define ERASURE_PERCENT    20 /* of the plans with a bucket */
@@ -53,7 +54,8 @@ enum stream {
     STREAM_FREEING,
     STREAM_NAT = 400,
     STREAM_SCATTERED = 410,
-    STREAM_RIVALS = 420
+    STREAM_RIVALS = 420,
+    STREAM_LINKS = 430
 };
 
 /* These kinds are not drawn by weight, but by functions of their own. */
@@ -291,6 +293,9 @@ void plan_draw(uint64_t seed, const struct plan_size *size, struct plan *ret_pla
     gossip_random_init(&drawing.random, seed, STREAM_RIVALS);
     if (chance(&drawing, RIVALS_PERCENT))
         draw_rivals(&drawing);
+    gossip_random_init(&drawing.random, seed, STREAM_LINKS);
+    if (chance(&drawing, LINKS_PERCENT))
+        draw_links(&drawing);
     apply_fixed(size, ret_plan);
     if (ret_plan->settings[SETTING_FAULTS] == 0)
         drop_faults(ret_plan);

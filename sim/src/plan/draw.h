@@ -68,6 +68,7 @@ void draw_groups(struct drawing *drawing);
 void draw_conditions(struct drawing *drawing);
 void draw_leftovers(struct drawing *drawing);
 void draw_rivals(struct drawing *drawing);
+void draw_links(struct drawing *drawing);
 void draw_erasure(struct drawing *drawing);
 void draw_freeing(struct drawing *drawing);
 void draw_races(struct drawing *drawing);

@@ -58,6 +58,7 @@ struct run {
     struct scattered_read *scattered; /* the latest first */
     struct races *races;              /* NULL: none has begun */
     struct rivals *rivals;            /* likewise */
+    struct links *links;              /* likewise */
     struct bulk *bulks;               /* likewise */
     bool *active;                     /* of each step that is a fault: it has begun and is not over */
     struct replica_id locked;         /* the volume whose locks programs have taken; zero: none */
@@ -113,6 +114,9 @@ void plan_race_close(struct run *run);
 void plan_rivals_step(struct run *run, const struct plan_step *step, const struct replica_id *volume);
 /* Judges what the rivals have published, once the cluster is at rest. */
 void plan_rivals_end(struct run *run);
+
+void plan_links_step(struct run *run, const struct plan_step *step, const struct replica_id *volume);
+void plan_links_close(struct run *run);
 
 /* They overlap as they like: what is wrong follows from all that go on. False: the atlas leaves it out. */
 bool fault_begin(struct run *run, size_t step);

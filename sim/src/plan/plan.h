@@ -102,6 +102,17 @@ enum plan_race {
 /* What a program does in the step `rival` (rivals.c). */
 enum plan_deed { PLAN_DEED_APPEND, PLAN_DEED_SAVE, PLAN_DEED_CHMOD, PLAN_DEED_COMMIT, PLAN_DEED_RELOAD };
 
+/* What a program does in the step `linked` (links.c). */
+enum plan_act {
+    PLAN_ACT_WRITE,
+    PLAN_ACT_LINK,
+    PLAN_ACT_REMOVE,
+    PLAN_ACT_RENAME,
+    PLAN_ACT_COMMIT,
+    PLAN_ACT_RELOAD
+};
+#define PLAN_QUOTA_AMPLE INT32_MAX /* It refuses nothing that a plan writes. */
+
 /* X(SYMBOL, name, min, max) of what steps take. */
 #define PLAN_FIELDS(X)                                                                                       \
     X(NODE, "node", 0, PLAN_NODES_MAX - 1)                                                                   \
@@ -131,6 +142,7 @@ enum plan_deed { PLAN_DEED_APPEND, PLAN_DEED_SAVE, PLAN_DEED_CHMOD, PLAN_DEED_CO
     X(HOW, "how", 0, 2)                                                                                      \
     X(RACE, "kind", 0, PLAN_RACES - 1)                                                                       \
     X(DEED, "deed", 0, PLAN_DEED_RELOAD)                                                                     \
+    X(ACT, "act", 0, PLAN_ACT_RELOAD)                                                                        \
     X(RANKS, "ranks", 1, 256)                                                                                \
     X(RANK, "rank", 0, 255)
 
@@ -175,6 +187,10 @@ enum plan_field {
     X(RIVAL, "rival",                                                                                        \
       "a view of its own appends (0), saves (1), sets a mode (2), commits (3) or reloads (4)", FIELD_NODE,   \
       FIELD_VOLUME, FIELD_DEED)                                                                              \
+    X(LINKED, "linked",                                                                                      \
+      "a view of its own writes (0), links (1), removes (2), renames (3), commits (4) or reloads (5)",       \
+      FIELD_NODE, FIELD_ACT, FIELD_PATH, FIELD_TARGET, FIELD_BYTES)                                          \
+    X(LIMIT, "limit", "the first volume gets a quota of so many bytes", FIELD_NODE, FIELD_SIZE)              \
     X(RACE, "race", "ranks on the node and on these others race in shared views", FIELD_NODE, FIELD_NODES,   \
       FIELD_VOLUME, FIELD_RACE, FIELD_BYTES)                                                                 \
     X(TAG, "tag", "a tag is set to what the view shows", FIELD_NODE, FIELD_VOLUME, FIELD_NAME)               \

@@ -314,6 +314,7 @@ void plan_run(const struct plan *plan, const struct plan_watch *watch, struct pl
     world_destroy(&run.world);
     plan_scattered_close(&run, ret_result);
     world_bucket_destroy(&run.bucket);
+    plan_links_close(&run);
     free(run.rivals);
     free(run.active);
     free(run.bulks);

@@ -19,6 +19,7 @@
 
 #define USE_MS       30000 /* after which a node that is well in a cluster that is well has no excuse */
 #define MISSED_MS    15000 /* after which membership doubts whoever does not answer */
+#define HEARD_MS     5000  /* after which all nodes know a change of the registry */
 #define BULK_FILES   1000  /* their op list is too long for a delta record */
 #define BULK_AT_ONCE 200
 #define OPEN_ATTEMPTS                                                                                        \
@@ -138,6 +139,13 @@ static void ask_registry(struct run *run, const struct plan_step *step)
                                                    .if_missing = true,
                                                    .version = 2};
     (void)world_cluster_control(run->world, (size_t)step->values[FIELD_NODE], &request);
+}
+
+static struct world_call *set_quota(struct run *run, size_t node, const char *name, uint64_t quota)
+{
+    const struct gossip_control_request request = {
+        .kind = GOSSIP_CONTROL_SET, .name = name, .settings = {.has_quota = true, .quota = quota}};
+    return world_cluster_control(run->world, choose_operator(run, node), &request);
 }
 
 /* An even number of nodes is one too many: the last of them is left out. */
@@ -372,6 +380,10 @@ static void use_view(struct run *run, size_t at, size_t node, const struct repli
         plan_rivals_step(run, step,
                          &replica_view_info(world_view_find(run->world, node, view))->options.volume);
         break;
+    case STEP_LINKED:
+        plan_links_step(run, step,
+                        &replica_view_info(world_view_find(run->world, node, view))->options.volume);
+        break;
     case STEP_RACE:
         plan_race_begin(run, at, &replica_view_info(world_view_find(run->world, node, view))->options.volume);
         break;
@@ -434,6 +446,10 @@ void work_begin(struct run *run, size_t at)
         break;
     case STEP_VOTERS:
         set_voters(run, step, &run->asked[at]);
+        break;
+    case STEP_LIMIT:
+        if (world_node_is_up(run->world, choose_operator(run, node)))
+            (void)set_quota(run, node, names[0], (uint64_t)step->values[FIELD_SIZE]);
         break;
     case STEP_ATTACH:
         attach(run, node, volume);
@@ -524,6 +540,26 @@ static void complete_view(struct run *run, size_t node, size_t at)
         world_fail(run->world, "node %zu never gets the rest of a snapshot (code %d)", node, code);
 }
 
+/* A volume may have been renamed since it got its quota. */
+static void raise_quotas(struct run *run)
+{
+    for (size_t at = 0; at < PLAN_VOLUMES_MAX; at++) {
+        const uint64_t until_ms = world_now(run->world) + USE_MS;
+        const struct gossip_volume *volume =
+            gossip_control_volume_by_name(gossip_peer_control(world_peer(run->world, 0)), names[at]);
+        if (volume == NULL || volume->quota == 0 || volume->quota == PLAN_QUOTA_AMPLE)
+            continue;
+
+        int code;
+        do
+            code = world_call_wait(run->world, set_quota(run, 0, names[at], PLAN_QUOTA_AMPLE));
+        while (may_try_again(code) && world_failure(run->world) == NULL && world_now(run->world) < until_ms);
+
+        /* Voters enforce the old quota until they have heard of the new one. */
+        world_run_for(run->world, HEARD_MS);
+    }
+}
+
 bool work_once_more(struct run *run)
 {
     struct replica_id volume;
@@ -539,6 +575,7 @@ bool work_once_more(struct run *run)
         world_fail(run->world, "no volume can be created any more");
         return false;
     }
+    raise_quotas(run);
     for (size_t node = run->nodes - (size_t)run->plan->settings[SETTING_NEWCOMERS]; node < run->nodes;
          node++) {
         complete_view(run, node, TAG_VIEW);

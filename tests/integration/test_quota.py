@@ -10,6 +10,7 @@ import unittest
 import metrics
 import remora
 from file_calls import read, write
+from imports import ImportTest
 from mounting import FUSE, mounted
 from quotas import ENTRY, FULL, KIB, MIB, info, names
 from releases import PREVIOUS, needs_previous, restart
@@ -87,6 +88,24 @@ class Commands(unittest.TestCase):
             self.assertEqual(node.cli("cat", "v", "/file").stdout, bytes(3 * MIB))
 
     @needs_previous
+    @unittest.skipUnless(FUSE, "needs /dev/fuse")
+    def test_an_upgrade_frees_the_files_that_have_no_name(self):
+        with remora.Alone() as node:
+            restart(node, PREVIOUS)
+            node.cli("volume", "create", "v", "--quota", "2M")
+            node.cli("put", "v", "-", "/a", input=os.urandom(MIB))
+            with mounted(node, "v", "--commit", "manual") as top:
+                os.link(f"{top}/a", f"{top}/b")
+                node.cli("commit", top)
+                os.remove(f"{top}/a")
+                node.cli("rm", "v", "/b")
+                node.cli("commit", top)
+            self.assertEqual(names(node), [])
+
+            restart(node, remora.REMORA)
+            wait_for("the file is freed", lambda: [info(node)[key] for key in ("size", "quota_used")] == [0, 0])
+
+    @needs_previous
     def test_a_quota_survives_a_rollback_and_an_upgrade(self):
         with remora.Alone() as node:
             node.cli("volume", "create", "v", "--quota", "2M")
@@ -96,6 +115,23 @@ class Commands(unittest.TestCase):
             node.cli("put", "v", "-", "/dir/other", input=b"x")
             restart(node, remora.REMORA)
             wait_for("the volume is counted", lambda: info(node)["quota_used"] == MIB + 3 * ENTRY)
+
+
+class Imports(ImportTest):
+    def test_an_import_needs_only_the_space_of_its_result(self):
+        self.node.cli("volume", "set", self.volume, "--quota", str(4 * MIB + ENTRY))
+
+        # The files are replaced, then one grows before the other shrinks, and then they get other names.
+        for sizes in {"a": 2, "b": 2}, {"a": 2, "b": 2}, {"a": 3, "b": 1}, {"c": 2, "d": 2}:
+            files = {name: os.urandom(size * MIB) for name, size in sizes.items()}
+            self.hub.publish("lab/model", files)
+            self.imports("hf://lab/model", "/model", "--delete")
+            self.assert_tree(files, "model/")
+
+        self.hub.publish("lab/model", {"c": files["c"], "d": files["d"] + b"x"})
+        self.hub.sent.clear()
+        self.fails(FULL, f"`remora volume set {self.volume} --quota SIZE`", "hf://lab/model", "/model")
+        self.assertFalse(self.hub.sent)
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")
@@ -167,6 +203,52 @@ class Mounts(remora.AloneTest):
                     self.assert_refused(write, f"{top}/{aside}/more", b"x")
                     self.node.cli("commit", top)
                 self.assertEqual(self.node.cli("cat", volume, "/last.pt").stdout, better)
+
+    def test_a_renamed_directory_keeps_its_usage(self):
+        files_n = 16_100  # So many move by one record.
+        self.node.cli("volume", "set", "v", "--quota", str(files_n * ENTRY + 3 * MIB))
+        with tempfile.TemporaryDirectory() as local:
+            for i in range(files_n):
+                write(f"{local}/{i}", b"")
+            self.node.cli("put", "v", local, "/a")
+
+        with mounted(self.node, "v", "--commit", "manual") as top:
+            def await_free(size):
+                wait_for(f"df shows {size} bytes", lambda: (figures := os.statvfs(top)).f_bavail * figures.f_frsize == size)
+
+            write(f"{top}/a/0", bytes(MIB))
+            os.rename(f"{top}/a", f"{top}/b")
+            await_free(2 * MIB)
+
+            # The old name is used again, and the moved files change.
+            os.mkdir(f"{top}/a")
+            write(f"{top}/a/0", bytes(MIB))
+            os.remove(f"{top}/b/1")
+            os.rename(f"{top}/b", f"{top}/a/c")
+            await_free(MIB)
+            os.remove(f"{top}/a/c/0")
+            await_free(2 * MIB)
+
+            write(f"{top}/a/c/1", bytes(2 * MIB))
+            self.assert_refused(write, f"{top}/more", b"")
+            self.node.cli("commit", top)
+            self.assertEqual(info(self.node)["quota_used"], info(self.node)["quota"])
+
+    def test_a_linked_file_counts_until_its_last_name_is_gone(self):
+        self.node.cli("put", "v", "-", "/a", input=os.urandom(2 * MIB - ENTRY))
+        with mounted(self.node, "v", "--commit", "manual", name="one") as one:
+            os.link(f"{one}/a", f"{one}/b")
+            self.node.cli("commit", one)
+
+            with mounted(self.node, "v", "--commit", "manual", name="two") as two:
+                os.remove(f"{one}/a")
+                os.remove(f"{two}/b")
+                self.node.cli("commit", one)
+                self.assertEqual(info(self.node)["quota_used"], 2 * MIB - ENTRY)
+                self.node.cli("commit", two)
+
+        self.assertEqual(info(self.node)["quota_used"], 0)
+        wait_for("the file is freed", lambda: info(self.node)["size"] == 0)
 
     def test_an_open_file_follows_the_quota(self):
         self.node.cli("volume", "set", "v", "--quota", "none")

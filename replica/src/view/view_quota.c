@@ -74,7 +74,7 @@ int view_quota_admit(struct replica_view *view, const struct replica_entry *entr
 struct counting {
     struct replica_view *view;
     const struct replica_volume *volume;
-    bool has_base;    /* The records are compared with the applied state. Otherwise only they count. */
+    bool has_base;    /* The records are compared with the applied state. Otherwise only their files count. */
     bool withholds;   /* The trailing removals and the unfinished files count as what lies beneath them. */
     uint64_t pending; /* the first generation that the replica has not applied */
     int64_t usage;
@@ -98,30 +98,109 @@ static bool is_withheld(const struct replica_view *view, const struct view_recor
     return view_removals_is_trailing(view, record) || view_unfinished_is_marked(view, record);
 }
 
-/* A target counts where the walk meets its newest record. */
+static int count_applied(const struct counting *counting, const struct replica_target_name *name,
+                         uint64_t *ret_usage)
+{
+    size_t reads = 0;
+    return replica_quota_of_target(replica_volume_map(counting->volume), name,
+                                   replica_volume_state(counting->volume)->applied_seq, &reads, ret_usage);
+}
+
+static int count_grafted(const struct counting *counting, struct view_graft *graft,
+                         const struct replica_target_name *name, uint64_t *ret_usage)
+{
+    struct view_record derived = {0};
+
+    const int rv = view_graft_get(counting->view, graft, name->path, &derived);
+    if (rv == 0)
+        *ret_usage = usage_of(counting->view, name, &derived);
+
+    view_record_close(&derived);
+    return rv;
+}
+
+/* The generations in which a path's records replace each other. A graft over the path begins a new span, because it has taken
+ * the earlier file elsewhere, where that still counts. */
+struct span {
+    uint64_t low, high;
+    struct view_graft *graft; /* It lies beneath the span. NULL: the applied state does. */
+};
+
+static struct span find_span(const struct counting *counting, const struct replica_target_name *name,
+                             uint64_t generation)
+{
+    struct span span = {.low = counting->pending, .high = counting->view->generations.newest};
+    struct replica_path dir, last;
+
+    if (!counting->has_base || name->target != REPLICA_TARGET_PATH || name->path.size == 0)
+        return span;
+    replica_path_split(name->path, &dir, &last);
+
+    const struct view_graft *next = view_graft_first(counting->view, generation + 1, UINT64_MAX, &dir);
+    if (next != NULL)
+        span.high = next->generation - 1;
+
+    struct view_graft *previous = view_graft_over_at(counting->view, dir, generation);
+    if (previous != NULL && previous->generation >= counting->pending) {
+        span.low = previous->generation;
+        span.graft = previous;
+    }
+    return span;
+}
+
+/* A target counts where the walk meets the newest record of a span. */
 static int count_record(const struct replica_target_name *name, uint64_t generation, void *context)
 {
     struct counting *counting = context;
     const struct replica_view *view = counting->view;
+    const struct span span = find_span(counting, name, generation);
     struct view_record record = {0};
     struct map_key overlay;
     uint64_t before = 0;
 
     view_record_key(view, name, &overlay);
-    int rv = view_record_newest(view, &overlay, generation - 1, view->generations.newest, &record);
+    int rv = view_record_newest(view, &overlay, generation - 1, span.high, &record);
     const bool is_newest = rv == 0 && record.generation == generation;
 
     while (is_newest && rv == 0 && counting->withholds && is_withheld(view, &record))
-        rv = view_record_newest(view, &overlay, counting->pending - 1, record.generation - 1, &record);
+        rv = view_record_newest(view, &overlay, span.low - 1, record.generation - 1, &record);
 
-    if (is_newest && rv == 0 && counting->has_base)
-        rv = replica_quota_of_target(replica_volume_map(counting->volume), name,
-                                     replica_volume_state(counting->volume)->applied_seq, &before);
-    if (is_newest && rv == 0)
+    if (is_newest && rv == 0 && span.graft != NULL)
+        rv = count_grafted(counting, span.graft, name, &before);
+    else if (is_newest && rv == 0 && counting->has_base)
+        rv = count_applied(counting, name, &before);
+
+    /* Without a base, a directory may be an old one, or only hold files while they are written. */
+    const bool is_counted = counting->has_base || record.entry.kind != REPLICA_KIND_DIRECTORY;
+    if (is_newest && rv == 0 && is_counted)
         counting->usage += (int64_t)usage_of(view, name, &record) - (int64_t)before;
 
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged or withheld, so it changes nothing. */
+}
+
+/* Whether the pending grafts leave the usage as it is. A rename is a graft that moves, and one that removes its source. */
+static bool are_grafts_renames(const struct replica_view *view, uint64_t pending)
+{
+    const struct view_graft *previous = NULL;
+
+    for (size_t i = 0; i < view->grafts_n; i++) {
+        const struct view_graft *graft = view->grafts[i];
+        if (graft->generation < pending)
+            continue;
+
+        /* It is committed in parts, so the applied state may have some of its files twice. */
+        if (graft->low.size > 0 || graft->high.size > 0)
+            return false;
+
+        const bool ends_move = previous != NULL && view_graft_moves(previous) &&
+                               replica_bytes_compare(previous->from.text, previous->from.size,
+                                                     graft->from.text, graft->from.size) == 0;
+        if (!view_graft_moves(graft) && !ends_move)
+            return false;
+        previous = graft;
+    }
+    return true;
 }
 
 enum counted { COUNT_OWN_FILES, COUNT_ALL_CHANGES, COUNT_FINISHED_CHANGES };
@@ -134,14 +213,14 @@ static int count_usage(struct replica_view *view, const struct replica_volume *v
         .view = view, .volume = volume, .withholds = counted == COUNT_FINISHED_CHANGES, .pending = pending};
     assert(view->views->quota_hook != NULL);
 
-    /* Only the commit finds out what a graft moves or removes, so the view's own files are all that is certain to count. */
-    counting.has_base =
-        counted != COUNT_OWN_FILES && view_graft_first(view, pending, UINT64_MAX, NULL) == NULL;
+    /* Only the commit finds out what the removal of a whole directory frees. The view's own files are then all that is certain
+     * to count. */
+    counting.has_base = counted != COUNT_OWN_FILES && are_grafts_renames(view, pending);
     if (counting.has_base)
         counting.usage = (int64_t)replica_quota_usage(volume);
 
     const int rv = view_index_each(view, pending, view->generations.newest, count_record, &counting);
-    if (rv == 0) /* The usage of uncounted totals is too low, so removals can exceed it. */
+    if (rv == 0) /* The usage of uncounted totals may be too low, so removals can exceed it. */
         *ret_usage = counting.usage > 0 ? (uint64_t)counting.usage : 0;
     return rv;
 }
@@ -152,9 +231,12 @@ int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
     const struct replica_volume *volume = find_quota(view, &quota);
     assert(volume != NULL);
 
-    /* The program of a private view may add files before it removes others in the same commit. */
-    const bool is_private = (view->info.options.flags & REPLICA_VIEW_PRIVATE) != 0;
-    return count_usage(view, volume, is_private ? COUNT_OWN_FILES : COUNT_ALL_CHANGES, ret_usage);
+    /* A program that decides when its view commits may add files before it removes others, as an import does. A mount
+     * imitates a disk instead. */
+    const struct replica_view_options *options = &view->info.options;
+    if (options->mount.options_n == 0 && (options->flags & REPLICA_VIEW_AUTO) == 0)
+        return count_usage(view, volume, COUNT_OWN_FILES, ret_usage);
+    return count_usage(view, volume, COUNT_ALL_CHANGES, ret_usage);
 }
 
 bool view_quota_needs_removals(struct replica_view *view)

@@ -5,6 +5,8 @@
 #include "replica/bookkeeping.h"
 #include "replica/delta.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
+#include "replica/quota.h"
 
 #include <stdlib.h>
 
@@ -66,6 +68,7 @@ void api_view_limits(struct api_call *call)
 {
     const struct gossip_volume *volume = api_call_volume(call);
     const struct replica_volume *replica = api_call_replica(call);
+    const uint64_t usage = replica == NULL ? 0 : replica_quota_usage(replica);
     uint64_t inodes = 0, bytes = 0;
     bool knows_space;
     if (volume == NULL || volume->deleted) {
@@ -83,5 +86,7 @@ void api_view_limits(struct api_call *call)
     api_pack_uint_or_nil(&call->result, "names", volume->version != 1, GOSSIP_VERSION2_CHILDREN_MAX);
     api_pack_uint(&call->result, "file_size", REPLICA_CONTENT_SIZE_MAX);
     api_pack_uint_or_nil(&call->result, "bytes", knows_space, bytes);
+    api_pack_uint_or_nil(&call->result, "quota_free", volume->quota != 0,
+                         volume->quota - replica_min(usage, volume->quota));
     api_call_reply(call);
 }

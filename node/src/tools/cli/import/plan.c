@@ -2,6 +2,7 @@
 
 #include "platform/hub/manifest.h"
 #include "replica/array.h"
+#include "replica/quota.h"
 #include "tools/cli/import/report.h"
 #include "tools/cli/paths/entry.h"
 #include "tools/cli/paths/walk.h"
@@ -134,8 +135,9 @@ static void note_unselected(struct comparison *comparison, const char *relative)
 }
 
 static int remove_or_keep(struct comparison *comparison, const char *path, const char *relative,
-                          bool is_directory)
+                          const struct remora_entry *entry)
 {
+    const bool is_directory = entry->kind == REMORA_DIRECTORY;
     struct import_plan *plan = comparison->plan;
     struct import_removal removal = {.is_obstacle = is_in_obstacle(comparison, path)};
     if (!is_deleted(comparison, path, relative, is_directory)) {
@@ -153,6 +155,7 @@ static int remove_or_keep(struct comparison *comparison, const char *path, const
         (removal.path = strdup(path)) == NULL)
         return cli_no_memory();
     plan->removals[plan->removals_n++] = removal;
+    plan->freed_usage += replica_quota_of_size(entry->size);
     return 0;
 }
 
@@ -176,7 +179,7 @@ static int enter_surplus(struct comparison *comparison, const char *path, const 
         download_mark_read(entry, &id) && import_words_select(words, relative, false))
         strcpy(plan->outdated, path);
     code = is_in_obstacle(comparison, path) ? 0 : offer_as_original(comparison, path, entry, false);
-    return code == 0 ? remove_or_keep(comparison, path, relative, false) : code;
+    return code == 0 ? remove_or_keep(comparison, path, relative, entry) : code;
 }
 
 static bool is_unchanged(const struct remora_entry *entry, const struct import_item *item)
@@ -197,10 +200,12 @@ static int compare_entry(void *context, enum cli_walk_when when, const char *pat
     if (item != NULL && is_directory == (item->kind == IMPORT_DIRECTORY)) {
         item->state = is_unchanged(entry, item) && !is_damaged(comparison, path, entry) ? IMPORT_UNCHANGED
                                                                                         : IMPORT_REPLACED;
+        if (item->state == IMPORT_REPLACED)
+            comparison->plan->freed_usage += replica_quota_of_size(entry->size);
         return 0;
     }
     if (when == CLI_WALK_LEAVE)
-        return remove_or_keep(comparison, path, relative, true);
+        return remove_or_keep(comparison, path, relative, entry);
     if (item != NULL && comparison->listing->words->deletes)
         strcpy(comparison->obstacle, path);
     else if (item != NULL && comparison->is_resumed)

@@ -16,6 +16,7 @@ struct import_plan {
     struct import_removal *removals; /* children before their parents */
     size_t removals_n, removals_capacity;
     struct cli_count selected, changed, downloads;
+    uint64_t freed_usage; /* at least what the replaced and the removed entries use of a quota */
     bool has_changes;
     char unselected[REPLICA_PATH_MAX +
                     1]; /* a file in a snapshot of the Hub cache that the patterns leave out, or "" */

@@ -2,6 +2,7 @@
  * upper bound of its changes exceeds one commit. */
 #include "tools/cli/import/plan.h"
 
+#include "replica/quota.h"
 #include "tools/cli/import/report.h"
 #include "tools/cli/import/stage.h"
 #include "tools/cli/put/put_limits.h"
@@ -75,6 +76,26 @@ static int check_volume_limits(struct cli *cli, const struct cli_put_limits *lim
     return listing->n > limits->names ? check_directory_sizes(cli, limits, listing) : 0;
 }
 
+/* The work view has the old files beside the new ones, so the node checks only the commit. That would be after the download. */
+static int check_quota(const struct cli_put_limits *limits, const struct import_listing *listing,
+                       const struct import_plan *plan)
+{
+    const char *volume = listing->words->volume;
+    uint64_t usage = 0;
+
+    for (size_t i = 0; i < listing->n; i++)
+        if (listing->items[i].state != IMPORT_UNCHANGED)
+            usage += replica_quota_of_size(import_listing_size(&listing->items[i]));
+
+    if (usage <= plan->freed_usage || usage - plan->freed_usage <= limits->quota_free)
+        return 0;
+    return cli_fail(
+        CLI_NO_SPACE,
+        "the import adds %s, and the quota of \"%s\" has %s free; remove files, or raise the quota on a "
+        "storage node with `remora volume set %s --quota SIZE`",
+        CLI_SIZE(usage - plan->freed_usage), volume, CLI_SIZE(limits->quota_free), volume);
+}
+
 int import_plan_limits_check(struct cli *cli, const struct import_listing *listing,
                              const struct import_plan *plan)
 {
@@ -82,5 +103,7 @@ int import_plan_limits_check(struct cli *cli, const struct import_listing *listi
     int code = cli_put_limits(cli, &limits);
     if (code == 0)
         code = check_commit_size(&limits, listing, plan);
-    return code == 0 ? check_volume_limits(cli, &limits, listing, plan) : code;
+    if (code == 0)
+        code = check_volume_limits(cli, &limits, listing, plan);
+    return code == 0 ? check_quota(&limits, listing, plan) : code;
 }

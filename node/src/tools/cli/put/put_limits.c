@@ -24,6 +24,7 @@ int cli_put_limits(struct cli *cli, struct cli_put_limits *ret_limits)
         .names = get_limit(limits, "names"),
         .file_size = get_limit(limits, "file_size"),
         .bytes = get_limit(limits, "bytes"),
+        .quota_free = get_limit(limits, "quota_free"),
     };
     cli_value_destroy(&limits);
     return 0;

@@ -13,6 +13,7 @@ struct cli_put_limits {
     uint64_t names;        /* of one directory, those that are there included */
     uint64_t file_size;
     uint64_t bytes; /* the room that a majority of the voters said to have */
+    uint64_t quota_free;
 };
 
 /* Asks the node about the open view. 0 or an exit code. */

@@ -102,6 +102,36 @@ class RefusedSaves(remora.AloneTest):
                 self.assert_refused(self.run_job(job))
                 self.assertEqual(self.files(), ["ck1"])
 
+    def test_a_full_volume_refuses_even_the_name(self) -> None:
+        def run_in_full_volume(job: str) -> subprocess.CompletedProcess[bytes]:
+            self.create()
+            self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+            return self.run_job(job)
+
+        for job in "cp ../new ck2; rm ck1", "mkdir ck2; cp ../new ck2/model; rm ck1":
+            with self.subTest(job):
+                done = run_in_full_volume(job)
+                self.assertEqual((done.returncode, self.files()), (1, ["ck1"]), done.stderr)
+                self.assertIn(b"a write to ck2 was refused, because the volume is at its quota", done.stderr)
+
+        for job, files in ("cp ../new ck2; rm ck1; cp ../new ck3", ["ck3"]), ("touch cache; true", ["ck1"]), ("rm ck1", []):
+            with self.subTest(job):
+                self.assertEqual((run_in_full_volume(job).returncode, self.files()), (0, files))
+
+    def test_a_full_mount_keeps_the_last_checkpoint_to_its_end(self) -> None:
+        for restarts in False, True:
+            with self.subTest(restarts=restarts):
+                self.create()
+                self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+                with self.mount():
+                    self.shell("cp ../new ck2; rm ck1")
+                    self.assertIn(REASON, self.node.cli("status", check=None).stdout)
+                    if restarts:
+                        restart(self.node, remora.REMORA)
+                        wait_for("the volume is served", lambda: self.node.cli("ls", self.volume, check=None).returncode == 0)
+                    self.node.cli("umount", self.top)
+                self.assertEqual(self.files(), ["ck1"])
+
     def test_a_refused_overwrite_is_not_called_a_kill(self) -> None:
         for options in "", ":shared", ":commit=success":
             with self.subTest(options):
@@ -161,11 +191,13 @@ class RefusedSaves(remora.AloneTest):
             self.shell("rm ck2")
             wait_for("the removal is committed", lambda: self.files() == [])
 
-            # A refusal that leaves no file holds nothing back.
+            # After a refusal that leaves no file, any new name ends the wait.
             self.shell("cp ../new ck3")
             self.tick()
             self.node.cli("volume", "set", self.volume, "--quota", "1M")
             self.shell("! cp ../new ck4 && rm ck3")
+            self.assertIn(REASON, self.node.cli("status", check=None).stdout)
+            self.tick()
             wait_for("the removal is committed", lambda: self.files() == [])
 
 

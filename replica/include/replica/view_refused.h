@@ -8,6 +8,9 @@
  *   - The view's other changes need the space. The removals are committed with them.
  *   - The file is set aside. The removals are undone.
  *
+ * A volume may be too full even to create the file, or its directory. Removals then wait for that *refused name* in the same
+ * way. Nothing is there to save again or to remove, so any new name ends the wait, and the end of the mount undoes them.
+ *
  * Without a quota, it is a disk that is full, and only a committed removal can free that.
  *
  * Paths are relative to the view. The log kv must show the pending batch (replica/transaction.h).
@@ -23,5 +26,7 @@ int replica_view_refused_note(struct replica_view *view, struct replica_path pat
                               struct replica_kv_batch *log);
 /* Adds the paths of the refused files, and the former paths of those that were set aside. Errors: also LIMIT. */
 int replica_view_refused_list(struct replica_view *view, struct replica_path_set *paths);
+/* Adds the refused name, if removals wait for one. Errors: also LIMIT. */
+int replica_view_refused_list_name(struct replica_view *view, struct replica_path_set *paths);
 
 #endif

@@ -17,6 +17,8 @@ struct refusals {
     uint8_t drafts[REFUSALS_MAX][DRAFT_SIZE]; /* the oldest first; some may have been saved again since */
     size_t drafts_n;
     struct replica_path_set moved; /* the former paths of those that were set aside */
+    char name[REPLICA_PATH_MAX];   /* the first refused name */
+    size_t name_size;              /* 0: there is none. */
 };
 
 struct refusals_key {
@@ -26,6 +28,7 @@ struct refusals_key {
 struct stored_refusals {
     const uint8_t *drafts, *moved;
     size_t drafts_size, moved_size;
+    struct replica_path name;
 };
 
 static struct refusals_key refusals_key_of(const struct replica_view *view)
@@ -41,6 +44,8 @@ static void code_refusals(struct replica_codec *c, struct stored_refusals *store
     replica_codec_begin(c);
     replica_codec_bin(c, &stored->drafts, &stored->drafts_size, (size_t)REFUSALS_MAX * DRAFT_SIZE);
     replica_codec_bin(c, &stored->moved, &stored->moved_size, (size_t)REFUSALS_MAX * 2 * REPLICA_PATH_MAX);
+    if (replica_codec_has_more(c, stored->name.size > 0))
+        replica_codec_str(c, &stored->name.text, &stored->name.size, REPLICA_PATH_MAX);
     replica_codec_end(c);
 }
 
@@ -59,6 +64,10 @@ static int decode_refusals(const struct replica_buffer *value, struct refusals *
     refusals->drafts_n = stored.drafts_size / DRAFT_SIZE;
     if (refusals->drafts_n > 0)
         memcpy(refusals->drafts, stored.drafts, stored.drafts_size);
+
+    refusals->name_size = stored.name.size;
+    if (stored.name.size > 0)
+        memcpy(refusals->name, stored.name.text, stored.name.size);
     return 0;
 }
 
@@ -87,7 +96,8 @@ static void store_refusals(const struct replica_view *view, const struct refusal
     struct stored_refusals stored = {.drafts = (const uint8_t *)refusals->drafts,
                                      .drafts_size = refusals->drafts_n * DRAFT_SIZE,
                                      .moved = moved.data,
-                                     .moved_size = moved.size};
+                                     .moved_size = moved.size,
+                                     .name = {refusals->name, refusals->name_size}};
     if (moved.failed)
         log->failed = true;
     else
@@ -153,6 +163,62 @@ int replica_view_refused_note(struct replica_view *view, struct replica_path pat
     }
 
     view_record_close(&record);
+    replica_path_set_close(&refusals.moved);
+    return rv;
+}
+
+static bool has_quota(const struct replica_view *view)
+{
+    struct replica_view_quota quota;
+    return replica_view_quota_find(view, &quota);
+}
+
+/* Refused names. After an error of the store, removals wait as they would without a refusal. */
+
+void view_refused_note_name(struct replica_view *view, struct replica_path path, struct replica_kv_batch *log)
+{
+    struct refusals refusals = {0};
+    assert(path.size > 0);
+    assert(path.size <= REPLICA_PATH_MAX);
+
+    /* Only such a view withholds removals. */
+    if (!replica_view_unfinished_keeps_finished(view))
+        return;
+
+    if (read_refusals(view, &refusals) == 0 && refusals.name_size == 0) {
+        memcpy(refusals.name, path.text, path.size);
+        refusals.name_size = path.size;
+        store_refusals(view, &refusals, log);
+
+        /* As for a refused file, the last checkpoint may be uncommitted. */
+        view_unfinished_begin_generation(view, log);
+    }
+    replica_path_set_close(&refusals.moved);
+}
+
+void view_refused_forget_name(const struct replica_view *view, struct replica_kv_batch *log)
+{
+    if (!has_quota(view))
+        return;
+
+    struct refusals refusals = {0};
+    if (read_refusals(view, &refusals) == 0 && refusals.name_size > 0) {
+        refusals.name_size = 0;
+        store_refusals(view, &refusals, log);
+    }
+    replica_path_set_close(&refusals.moved);
+}
+
+int replica_view_refused_list_name(struct replica_view *view, struct replica_path_set *paths)
+{
+    struct refusals refusals = {0};
+    if (!view->removals.are_trailing || !has_quota(view))
+        return 0;
+
+    int rv = read_refusals(view, &refusals);
+    if (rv == 0 && refusals.name_size > 0)
+        rv = replica_path_set_add(paths, (struct replica_path){refusals.name, refusals.name_size});
+
     replica_path_set_close(&refusals.moved);
     return rv;
 }
@@ -229,21 +295,15 @@ int view_refused_note_aside(struct replica_view *view, const struct replica_path
 
 /* Removals. After an error of the store, they wait as they would without a refusal. */
 
-static bool has_quota(const struct replica_view *view)
-{
-    struct replica_view_quota quota;
-    return replica_view_quota_find(view, &quota);
-}
-
 bool view_refused_is_recent(const struct replica_view *view)
 {
     struct refusals refusals = {0};
-    if (!view->may_have_abandoned || !has_quota(view) || (view->info.options.flags & REPLICA_VIEW_SHARED))
+    if (!has_quota(view) || (view->info.options.flags & REPLICA_VIEW_SHARED))
         return false;
 
     const int rv = read_refusals(view, &refusals);
     replica_path_set_close(&refusals.moved);
-    return rv == 0 && refusals.drafts_n > 0;
+    return rv == 0 && (refusals.name_size > 0 || (view->may_have_abandoned && refusals.drafts_n > 0));
 }
 
 bool view_refused_holds_removals(struct replica_view *view, const struct replica_path_set *unfinished,
@@ -256,12 +316,15 @@ bool view_refused_holds_removals(struct replica_view *view, const struct replica
         return do_wait;
 
     (void)find_refused(view, &refusals, &refused);
+    if (refusals.name_size > 0)
+        do_wait = true;
     for (size_t i = 0; i < refused.n; i++)
         if (replica_path_set_covers(unfinished, unfinished->n, replica_path_set_at(&refused, i)))
             do_wait = true;
 
     /* Finished changes may have passed the removals, and have taken their space. */
-    if (do_wait && refusals.drafts_n > 0 && view_quota_needs_removals(view))
+    const bool has_refusal = refusals.drafts_n > 0 || refusals.name_size > 0;
+    if (do_wait && has_refusal && view_quota_needs_removals(view))
         do_wait = false;
 
     replica_path_set_close(&refused);

@@ -399,6 +399,10 @@ bool view_removals_review(struct replica_view *view, const struct replica_path_s
         return true;
     }
 
+    /* Without removals, a refused name stays, because its program may yet remove the last checkpoint. */
+    if (removals->are_trailing)
+        view_refused_forget_name(view, log);
+
     removals->since_ms = 0;
     view_removals_end_round(view, log);
     view_refused_expire(view, log);

@@ -629,6 +629,17 @@ static int review_abandoned(struct replica_view *view, struct review *review, ui
     return rv;
 }
 
+/* No program is left to make the save that a quota has refused to begin. */
+static int undo_for_refused_name(struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct replica_path_set no_files = {0};
+    uint64_t undone_n;
+
+    const int rv = view_removals_undo(view, &no_files, log, &undone_n);
+    view_refused_forget_name(view, log);
+    return rv;
+}
+
 /* An explicit commit takes a continued file as its close would: without a condition, unless this node knows of a
  * newer version. A lost condition would set the file aside under its living writer. */
 static int take_continued(struct replica_view *view, const struct replica_path_set *continued,
@@ -673,8 +684,10 @@ static int freeze_reviewed(struct replica_view *view, const struct review *revie
     /* An explicit commit means the removals too, and those among leftovers must stay in their conditional commit. */
     const bool is_explicit =
         !replica_commit_is_background(review->cause) && review->cause != REPLICA_COMMIT_SUCCESS;
-    if (is_explicit || replica_view_leftover_exists(view))
+    if (is_explicit || replica_view_leftover_exists(view)) {
         view_removals_end_round(view, log);
+        view_refused_forget_name(view, log);
+    }
 
     int rv = list_withheld(view, review, &withheld, log);
     if (rv == 0) {
@@ -712,6 +725,8 @@ int replica_view_unfinished_freeze(struct replica_view *view, enum replica_commi
     review.has_ended = has_lost_writers || writers.are_leaving;
     if (rv == 0)
         rv = review_abandoned(view, &review, time_ms, log);
+    if (rv == 0 && review.has_ended && cause != REPLICA_COMMIT_REQUESTED)
+        rv = undo_for_refused_name(view, log);
     if (rv == 0)
         rv = freeze_reviewed(view, &review, commit, time_ms, log);
 

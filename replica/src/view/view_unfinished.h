@@ -63,6 +63,11 @@ bool view_refused_holds_removals(struct replica_view *view, const struct replica
                                  bool is_save_awaited);
 /* No removal is trailing. Forgets the refusals if no refused file is left. */
 void view_refused_expire(struct replica_view *view, struct replica_kv_batch *log);
+/* The quota has refused to create that path, which is relative to the view. */
+void view_refused_note_name(struct replica_view *view, struct replica_path path,
+                            struct replica_kv_batch *log);
+/* The program has gone on, or the removals that have waited for that name are committed or undone. */
+void view_refused_forget_name(const struct replica_view *view, struct replica_kv_batch *log);
 /* Those files are about to be set aside. */
 int view_refused_note_aside(struct replica_view *view, const struct replica_path_set *leaving,
                             struct replica_kv_batch *log);

@@ -189,6 +189,11 @@ static int put(struct replica_view *view, struct replica_path path, const struct
     if (rv == 0 && !kept && path.size > 0 && (is_new || put_records == replace))
         rv = admit_entry(view, entry, is_new ? NULL : &existing);
 
+    if (is_new && rv == REPLICA_E_QUOTA)
+        view_refused_note_name(view, path, log);
+    else if (is_new && rv == 0)
+        view_refused_forget_name(view, log);
+
     view->is_writing = view->info.options.flags & REPLICA_VIEW_SHARED && view->tentative.low == 0 &&
                        entry->kind == REPLICA_KIND_FILE &&
                        (put_records == write_through || replica_id_is_zero(&existing.object));

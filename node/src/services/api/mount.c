@@ -558,23 +558,26 @@ static void pack_rewrite(struct api_call *call, const struct node_mount_info *mo
     api_pack_uint(&call->page, "rewrite_ms", ms);
 }
 
-/* Names one of the abandoned files of which a write was refused, if there is one. */
+/* Names one of the abandoned files of which a write was refused, or else a name for which removals wait. */
 static void pack_refused(struct api_call *call, struct replica_view *view,
                          const struct replica_path_set *abandoned)
 {
-    struct replica_path_set refused = {0};
+    struct replica_path_set refused = {0}, name = {0};
+    struct replica_path path = {"", 0};
 
     if (abandoned->n > 0)
         (void)replica_view_refused_list(view, &refused);
-    for (size_t i = 0; i < refused.n; i++) {
-        const struct replica_path path = replica_path_set_at(&refused, i);
-        if (replica_path_set_covers(abandoned, abandoned->n, path)) {
-            api_pack_str(&call->page, "refused_path", path.text, path.size);
-            break;
-        }
-    }
+    for (size_t i = 0; i < refused.n && path.size == 0; i++)
+        if (replica_path_set_covers(abandoned, abandoned->n, replica_path_set_at(&refused, i)))
+            path = replica_path_set_at(&refused, i);
+
+    if (path.size == 0 && replica_view_refused_list_name(view, &name) == 0 && name.n > 0)
+        path = replica_path_set_at(&name, 0);
+    if (path.size > 0)
+        api_pack_str(&call->page, "refused_path", path.text, path.size);
 
     replica_path_set_close(&refused);
+    replica_path_set_close(&name);
 }
 
 /* The copies of a killed writer's files are mentioned until the user has deleted their directory. */

@@ -42,6 +42,12 @@ void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
     (void)replica_view_unfinished_list_abandoned(view, &abandoned);
     (void)replica_view_unfinished_list_torn(view, &torn);
     (void)replica_view_refused_list(view, &refused);
+
+    /* Clients treat a refused name like a refused file, for which the same removals would wait. */
+    (void)replica_view_refused_list_name(view, &abandoned);
+    (void)replica_view_refused_list_name(view, &torn);
+    (void)replica_view_refused_list_name(view, &refused);
+
     pack_paths(out, "abandoned", &abandoned);
     pack_paths(out, "torn", &torn);
     pack_paths(out, "refused", &refused);

@@ -469,7 +469,8 @@ static int check_torn(struct run *run, const struct run_place *place)
         code = cli_fail(
             CLI_FAILED,
             "%s: a write to %.*s was refused, because the volume is at its quota or the disk is "
-            "full, so the run counts as failed; `remora status` and `remora volume info` show the space",
+            "full, so the run counts as failed, and its last removals may be undone; `remora status` and "
+            "`remora volume info` show the space, and `remora rm` frees it",
             place->words.volume, (int)path.size, path.text);
     else
         code = fail_replacing(place, "was killed or has crashed", path);

@@ -1,6 +1,8 @@
 """The kernel answers what cannot change, and no change to the view leaves it with a stale answer."""
+import ctypes
 import os
 import signal
+import struct
 import threading
 import unittest
 
@@ -15,6 +17,18 @@ caches_missing_names = unittest.skipIf((6, 19) <= KERNEL < (7, 2), "this kernel 
 
 def view_of(top: str) -> bytes:
     return bytes.fromhex(os.getxattr(top, "user.remora.view").decode())
+
+
+def read_some_names(fd: int) -> list[str]:
+    """One getdents64(2), with space for a few names."""
+    buffer, names = ctypes.create_string_buffer(128), []
+    n = ctypes.CDLL(None).getdents64(fd, buffer, len(buffer))
+    assert n >= 0
+    entries = buffer.raw[:n]
+    while entries:
+        names.append(entries[19:].split(b"\0")[0].decode())
+        entries = entries[struct.unpack_from("H", entries, 16)[0]:]
+    return names
 
 
 class Changes(ServiceTest):
@@ -75,7 +89,7 @@ class Names(Changes):
         self.assert_present("f", "d/f", "@current/d/f")
 
     def test_a_purged_name_goes_and_can_come_again(self) -> None:
-        self.begin()
+        self.begin("--read-only")
         self.put("d/old")
         self.put("d/secret")
         self.node.cli("reload", self.top)
@@ -148,6 +162,54 @@ class Names(Changes):
                 self.assert_missing(str(awaited))
 
 
+@mounts
+class Listings(Changes):
+    def open_directory(self) -> int:
+        fd = os.open(f"{self.top}/d", os.O_RDONLY)
+        self.addCleanup(os.close, fd)
+        return fd
+
+    def commit(self, added: list[str], removed: list[str]) -> None:
+        with self.node.api() as api:
+            view = api.view("v")
+            api.call("fs.put", view=view, parents=True, entries=[{"path": f"d/{name}", "kind": "file", "data": b""} for name in added])
+            for name in removed:
+                api.call("fs.remove", view=view, path=f"d/{name}")
+            api.commit(view)
+        self.node.cli("reload", self.top)
+
+    def test_an_open_directory_shows_each_reload_when_it_is_rewound(self) -> None:
+        self.begin("--read-only")
+        self.commit(["0"], [])
+        fd = self.open_directory()
+        for turn, stop in enumerate((None, signal.SIGKILL, None)):
+            for directory in fd, fd, f"{self.top}/d":
+                self.assertEqual(os.listdir(directory), [str(turn)])
+            if stop is not None:
+                self.service.restart(stop)
+            self.commit([str(turn + 1)], [str(turn)])
+
+    def test_a_reload_during_a_listing_neither_skips_nor_repeats_a_name(self) -> None:
+        for n, stop in (40, None), (40, signal.SIGKILL), (600, None):  # 600 are too many for the cache.
+            self.begin("--read-only")
+            names = [f"{i:03}" for i in range(n)]
+            self.commit(names, [])
+            self.assertEqual(os.listdir(f"{self.top}/d"), names)
+
+            os.statvfs(self.top)  # The release of that handle comes first.
+            fds = self.open_directory(), self.open_directory()
+            seen = [read_some_names(fd) + read_some_names(fd) for fd in fds]
+            if stop is not None:
+                self.service.restart(stop)
+            self.commit(["new"], names[:8])
+            self.assertEqual(os.listdir(f"{self.top}/d"), [*names[8:], "new"])
+
+            for fd, listing in zip(fds, seen):
+                while more := read_some_names(fd):
+                    listing += more
+                self.assertEqual(listing, [".", "..", *names, "new"])
+
+
 @counts_requests
 class Requests(unittest.TestCase):
     @caches_missing_names
@@ -160,6 +222,16 @@ class Requests(unittest.TestCase):
                     node.cli("put", "v", "-", f"other-{turn}", input=b"data")
                     node.cli("reload", top)
             self.assertIn(counts["lookup"], range(50, 100))  # The kernel may evict some.
+
+    def test_a_read_only_mount_lists_a_directory_once(self) -> None:
+        with Alone() as node:
+            node.cli("volume", "create", "v")
+            node.cli("mkdir", "v", *(f"d{i}" for i in range(20)))
+            with mounted(node, "v", "--read-only") as top, count_requests(node) as counts:
+                for _ in range(10):
+                    self.assertEqual([os.listdir(f"{top}/d{i}") for i in range(20)], [[]] * 20)
+            self.assertEqual(counts["opendir"], 200)
+            self.assertIn(counts["readdir"], range(40, 100))  # A handle that meets an unreleased one asks the node.
 
 
 if __name__ == "__main__":

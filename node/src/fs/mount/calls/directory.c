@@ -9,6 +9,7 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/kernel/listings.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/snapshot/shown.h"
 #include "fs/mount/snapshot/versions.h"
@@ -61,9 +62,13 @@ void mount_directory_on_opendir(fuse_req_t req, fuse_ino_t number, struct fuse_f
                        ? REPLICA_E_STALE
                        : mount_handles_open(mount, mount_request, inode, false, mount_opening_of(req, info));
     info->fh = mount_request;
-    if (rv != 0)
+    if (rv != 0) {
         fuse_reply_err(req, mount_attributes_errno(rv));
-    else if (fuse_reply_open(req, info) != 0) /* interrupted: there will be no releasedir */
+        return;
+    }
+
+    mount_listings_open(mount, mount_handles_find(mount, info->fh), info);
+    if (fuse_reply_open(req, info) != 0) /* interrupted: there will be no releasedir */
         mount_handles_close(mount, info->fh);
 }
 
@@ -319,6 +324,8 @@ static void reply(fuse_req_t req, size_t size, off_t offset, const struct fuse_f
     if (rv == 0) {
         pthread_mutex_lock(&listing->lock);
         rv = list(mount, listing, offset, &answer);
+        if (rv == 0 && answer.used == 0)
+            mount_listings_end(mount, listing->handle, listing->first == 0 && !listing->more);
         again.directory = listing->inode->number;
         memcpy(again.name, listing->after, listing->after_n);
         pthread_mutex_unlock(&listing->lock);

@@ -2,6 +2,7 @@
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/edits/open_drafts.h"
 #include "fs/mount/edits/saves.h"
+#include "fs/mount/kernel/listings.h"
 #include "fs/mount/resume/state.h"
 #include "fs/mount/shared/shared.h"
 #include "fs/mount/shared/shared_pages.h"
@@ -180,6 +181,7 @@ static void remove_handle(struct node_mount *mount, struct mount_handle *handle)
         free(inode->source);
         inode->source = NULL;
     }
+    mount_listings_close(handle);
     replica_table_remove(&mount->handles, &handle->slot);
     mount_directory_free_listing(handle->listing);
     replica_buffer_close(&handle->position);
@@ -552,9 +554,12 @@ int mount_handles_check_restored(struct node_mount *mount)
 
 void mount_handles_count_restored(struct node_mount *mount)
 {
-    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot)
-        if (handle->is_directory)
+    REPLICA_TABLE_EACH (struct mount_handle, handle, &mount->handles, slot) {
+        if (handle->is_directory) {
             handle->inode->users++;
-        else
+            mount_listings_restore(mount, handle);
+        } else {
             mount_file_count_open(&mount->inodes, handle->inode, handle->is_writer);
+        }
+    }
 }

@@ -43,6 +43,8 @@ struct mount_handle {
     struct mount_inode
         *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
     bool is_directory, is_writer;
+    bool is_lister; /* listings.h … */
+    uint64_t term;  /* … and mount_cache_term at its open */
     struct mount_opening opening;
     uint32_t looked_up_s;        /* of the first name of its inode, at the open */
     struct replica_buffer trees; /* the ids of those in which a twin may have been opened (twins.h) */

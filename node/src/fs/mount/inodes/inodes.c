@@ -16,10 +16,18 @@ int64_t mount_inodes_now_ns(void)
     return now.tv_sec * 1000000000LL + now.tv_nsec;
 }
 
+static void free_listed(struct mount_inode *inode)
+{
+    if (inode->listed != NULL)
+        replica_buffer_close(&inode->listed->position);
+    free(inode->listed);
+}
+
 static void free_inode(struct mount_inodes *inodes, struct mount_inode *inode)
 {
     if (inode->opened != NULL)
         inodes_memory_give(&inodes->memory, inode->opened);
+    free_listed(inode);
     inodes_memory_give(&inodes->memory, inode);
 }
 
@@ -42,6 +50,7 @@ void mount_inodes_close(struct mount_inodes *inodes)
             free_inode(inodes, gone);
         }
     }
+    free_listed(&inodes->root);
     inodes_missing_close(inodes);
     mount_journal_close(&inodes->journal);
     inodes_memory_close(&inodes->memory);

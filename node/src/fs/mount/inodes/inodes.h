@@ -137,6 +137,13 @@ struct mount_opened {
     struct replica_content_id content;
 };
 
+/* What the kernel has cached of a directory's listing (listings.h). */
+struct mount_listed {
+    uint64_t term;                  /* in which its pages are valid; 0: they are not. */
+    struct replica_buffer position; /* their names, as in struct mount_handle */
+    uint64_t listers;
+};
+
 struct mount_inode {
     struct mount_inode *next;        /* in its bucket */
     struct mount_inode *next_draft;  /* of those whose bytes are drafts, in the bucket of found.bytes */
@@ -180,6 +187,7 @@ struct mount_inode {
     struct mount_unpublished *unpublished; /* in a shared mount, until its writes are committed */
     struct mount_source *source;           /* while it has handles (handles.h) */
     struct mount_opened *opened;           /* only in read-only mounts; in `memory` */
+    struct mount_listed *listed;           /* only in read-only mounts */
     uint64_t saved_hash;                   /* of its last record in the journal */
     struct mount_inode_growth growth;
     struct mount_inode_size size;

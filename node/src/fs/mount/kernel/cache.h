@@ -16,7 +16,7 @@
  *
  * A shared mount lets the kernel cache only pages (shared.h), unless it has a cache time (shared_dentries.h).
  *
- * Missing names follow the same rules, with a table of their own (inodes_missing.h).
+ * Missing names follow the same rules, with a table of their own (inodes_missing.h). listings.h has the rules for listings.
  *
  * Aliases (replica/map.h) are never cached, because they come and go with changes at other paths. So does the link count of a file with hard links. Its
  * attributes are therefore cached only while the file is uncommitted, and every change invalidates them. */

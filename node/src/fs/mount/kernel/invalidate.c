@@ -1,6 +1,7 @@
 /* One invalidation: a worker checks the known names of some inodes against a picture, and tells the kernel. */
 #include "fs/mount/inodes/inodes_missing.h"
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/kernel/listings.h"
 #include "fs/mount/kernel/notifier.h"
 #include "fs/mount/kernel/passthrough.h"
 #include "fs/mount/kernel/session.h"
@@ -72,6 +73,7 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
     is_looked_up = inode->lookups > 0;
     has_writers = inode->writers > 0;
     growth = inode->growth;
+    const bool has_lister = mount_listings_are_in_use(inode);
     const bool has_alias = passthrough_has_alias(mount, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
     replica_buffer_clear(&invalidation->names);
@@ -86,6 +88,8 @@ static void check_inode(struct invalidation *invalidation, struct mount_inode *i
         mount_notifier_add_barrier(&invalidation->notices, names[0].parent);
         mount_notifier_add_inode(&invalidation->notices, inode->number, false);
     }
+    if (has_lister)
+        mount_notifier_add_inode(&invalidation->notices, inode->number, true);
     if (invalidation->is_ahead && growth.bytes != 0)
         mount_notifier_add_range(&invalidation->notices, inode->number, growth.old_size, 0);
     for (size_t i = 0; i < n; i++) {

@@ -13,7 +13,7 @@
 #include <stddef.h>
 
 #define INODES_MEMORY_STEP 16  /* bytes by which sizes differ */
-#define INODES_MEMORY_MAX  592 /* bytes of one thing: an inode, or a name of 255 bytes */
+#define INODES_MEMORY_MAX  608 /* bytes of one thing: an inode, or a name of 255 bytes */
 
 struct inodes_memory {
     struct inodes_run *open[INODES_MEMORY_MAX / INODES_MEMORY_STEP]; /* by size: those with room for more */

@@ -80,7 +80,13 @@ class Download:
             yield self._connection.end(self.calls.popleft())[0]["data"]
 
     def read(self) -> bytes:
-        return b"".join(self.pieces(_PREAD_MAX))
+        if self.size <= CHUNK or isinstance(self._file, io.FileIO):
+            return b"".join(self.pieces(_PREAD_MAX))  # A single piece is not copied.
+
+        # A join would keep all pieces beside their copy. `getvalue` returns the buffer itself.
+        whole = io.BytesIO()
+        whole.writelines(self.pieces())
+        return whole.getvalue()
 
     def close(self) -> None:
         while self.calls:

@@ -25,7 +25,9 @@
 #include "transfer/leaves.h"
 #include "transfer/swarm_import.h"
 #include "transfer/swarm_recent.h"
+#include "transfer/traces.h"
 #include "volume/quorum/early/quorum_early.h"
+#include "volume/quorum/partial/quorum_partial.h"
 #include "volume/quorum/quorum_limits.h"
 #include "volume/replication/bundle.h"
 
@@ -179,6 +181,11 @@ static bool belongs(void *context, const struct replica_id *volume, const struct
     bool refers = false;
     if (replica_span_is(content))
         return quorum_early_serves(&peer->quorum, volume, content);
+
+    /* A new cache may have no name yet for a file that it has downloaded for the nodes that start with it. */
+    if (quorum_partial_data_lacks_catalog(&peer->quorum, volume) &&
+        traces_replay_expects(peer->swarm->traces, volume, content))
+        return true;
     return attached_volume_find(&peer->table, volume) != NULL &&
            (quorum_writer_given_origin(&peer->quorum, volume, content) != NULL ||
             bundle_serves(&peer->replication, volume, content) ||

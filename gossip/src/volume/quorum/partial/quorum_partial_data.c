@@ -27,6 +27,22 @@ struct replica_map quorum_partial_data_catalog(const struct gossip_quorum *quoru
                                   &layer->stored.volume);
 }
 
+static int stop_at_location(void *context, const struct replica_location *location)
+{
+    (void)context;
+    (void)location;
+    return 1;
+}
+
+static bool is_located_in(const struct gossip_quorum *quorum, struct partial_layer *layer,
+                          const struct replica_content_id *content)
+{
+    const struct replica_map catalog = quorum_partial_data_catalog(quorum, layer);
+    size_t reads = 0;
+
+    return replica_catalog_locations(&catalog, 0, content, &reads, stop_at_location, NULL) == 1;
+}
+
 struct partial_layer *quorum_partial_data_layer(const struct gossip_quorum *quorum,
                                                 const struct replica_id *volume,
                                                 const struct replica_content_id *content)
@@ -36,6 +52,14 @@ struct partial_layer *quorum_partial_data_layer(const struct gossip_quorum *quor
         if (replica_id_equal(&layer->stored.volume, volume) &&
             replica_map_refers(quorum_partial_data_tree(quorum, layer).kv, volume, content, &refers) == 0 &&
             refers)
+            return layer;
+
+    if (!quorum_partial_data_lacks_catalog(quorum, volume))
+        return NULL;
+
+    /* The replay of a trace fetches contents before any of their names has arrived. */
+    REPLICA_LIST_EACH (struct partial_layer, layer, &quorum->partials.layers, link)
+        if (replica_id_equal(&layer->stored.volume, volume) && is_located_in(quorum, layer, content))
             return layer;
     return NULL;
 }

@@ -3,6 +3,7 @@
  * without an earlier one. */
 #include "replica/kv_leveldb.h"
 
+#include "io/kv/leveldb_cursor.h"
 #include "io/kv/leveldb_manifest.h"
 #include "io/kv/leveldb_snapshot.h"
 #include "io/kv/leveldb_split.h"
@@ -52,11 +53,7 @@ struct level {
     _Atomic uint64_t
         compacted_epoch; /* Not 0: earlier snapshots may pin the tables that a compaction replaced. */
     struct leveldb_snapshots snapshots;
-};
-
-struct cursor {
-    struct replica_kv_cursor base;
-    leveldb_iterator_t *iterator;
+    struct leveldb_gaps gaps;
 };
 
 static bool starts_with(const char *text, const char *start)
@@ -149,7 +146,9 @@ static int level_write(struct replica_kv *kv, const struct replica_kv_batch *bat
     operations.batch = leveldb_writebatch_create();
     replica_kv_batch_each(batch, add_operation, &operations);
     leveldb_snapshot_begin_write(&level->snapshots, batch);
+    leveldb_gaps_begin_write(&level->gaps, batch);
     leveldb_write(level->db, level->write_options, operations.batch, &message);
+    leveldb_gaps_end_write(&level->gaps, message != NULL);
     leveldb_snapshot_end_write(&level->snapshots);
     leveldb_writebatch_destroy(operations.batch);
     atomic_fetch_add(&level->deleted, operations.deleted);
@@ -213,62 +212,26 @@ static void level_compact(struct replica_kv *kv)
 static int level_cursor_open(struct replica_kv *kv, struct replica_kv_cursor **ret_cursor)
 {
     struct level *level = (struct level *)kv;
-    struct cursor *cursor = malloc(sizeof *cursor);
+    struct leveldb_cursor *cursor = malloc(sizeof *cursor);
     if (cursor == NULL)
         return REPLICA_E_NOMEM;
-    *cursor = (struct cursor){{kv}, leveldb_create_iterator(level->db, level->read_options)};
+    leveldb_cursor_init(cursor, level->db, level->read_options, &level->gaps);
+    cursor->base.kv = kv;
     *ret_cursor = &cursor->base;
     return 0;
-}
-
-static void skip_bounds(leveldb_iterator_t *iterator)
-{
-    for (size_t n; leveldb_iter_valid(iterator); leveldb_iter_next(iterator)) {
-        leveldb_iter_key(iterator, &n);
-        if (n != LEVELDB_BOUND_SIZE)
-            return;
-    }
-}
-
-static void level_cursor_seek(struct replica_kv_cursor *cursor, const void *key, size_t key_n)
-{
-    leveldb_iter_seek(((struct cursor *)cursor)->iterator, key, key_n);
-    skip_bounds(((struct cursor *)cursor)->iterator);
-}
-
-static void level_cursor_next(struct replica_kv_cursor *cursor)
-{
-    leveldb_iter_next(((struct cursor *)cursor)->iterator);
-    skip_bounds(((struct cursor *)cursor)->iterator);
-}
-
-static bool level_cursor_valid(const struct replica_kv_cursor *cursor)
-{
-    return leveldb_iter_valid(((const struct cursor *)cursor)->iterator);
-}
-
-static void level_cursor_key(const struct replica_kv_cursor *cursor, const uint8_t **ret_key, size_t *ret_n)
-{
-    *ret_key = (const uint8_t *)leveldb_iter_key(((const struct cursor *)cursor)->iterator, ret_n);
-}
-
-static void level_cursor_value(const struct replica_kv_cursor *cursor, const uint8_t **ret_value,
-                               size_t *ret_n)
-{
-    *ret_value = (const uint8_t *)leveldb_iter_value(((const struct cursor *)cursor)->iterator, ret_n);
 }
 
 static int level_cursor_error(struct replica_kv_cursor *cursor)
 {
     char *message = NULL;
-    leveldb_iter_get_error(((struct cursor *)cursor)->iterator, &message);
+    leveldb_iter_get_error(((struct leveldb_cursor *)cursor)->iterator, &message);
     return remember_damage((struct level *)cursor->kv, convert_error(message));
 }
 
 static int level_cursor_close(struct replica_kv_cursor *cursor)
 {
     const int rv = level_cursor_error(cursor);
-    leveldb_iter_destroy(((struct cursor *)cursor)->iterator);
+    leveldb_cursor_close((struct leveldb_cursor *)cursor);
     free(cursor);
     return rv;
 }
@@ -285,6 +248,7 @@ static void level_destroy(struct replica_kv *kv)
         leveldb_close(level->db);
     leveldb_sync_close(&level->sync);
     leveldb_snapshot_close(&level->snapshots);
+    leveldb_gaps_close(&level->gaps);
     if (level->options != NULL)
         leveldb_options_destroy(level->options);
     if (level->read_options != NULL)
@@ -303,11 +267,11 @@ static const struct replica_kv_ops level_ops = {
     .write = level_write,
     .sync = level_sync,
     .cursor_open = level_cursor_open,
-    .cursor_seek = level_cursor_seek,
-    .cursor_next = level_cursor_next,
-    .cursor_valid = level_cursor_valid,
-    .cursor_key = level_cursor_key,
-    .cursor_value = level_cursor_value,
+    .cursor_seek = leveldb_cursor_seek,
+    .cursor_next = leveldb_cursor_next,
+    .cursor_valid = leveldb_cursor_valid,
+    .cursor_key = leveldb_cursor_key,
+    .cursor_value = leveldb_cursor_value,
     .cursor_close = level_cursor_close,
     .compact = level_compact,
     .snapshot = level_snapshot,
@@ -408,6 +372,7 @@ int replica_kv_leveldb_open(const struct replica_kv_leveldb_options *options, st
     level->reserve = options->reserve;
     level->write_buffer_size = options->write_buffer_size;
     leveldb_sync_init(&level->sync);
+    leveldb_gaps_init(&level->gaps);
     leveldb_snapshot_init(&level->snapshots, &level->base, level_cursor_error);
     set_options(level, options);
     rv = open_database(level, options->path);

@@ -76,6 +76,7 @@ struct gossip_space_status {
     uint64_t history_bytes;
     struct gossip_space_holders holders; /* as of the last attempt to free history */
     uint64_t freed_bytes;                /* of history, since the start, before it had expired */
+    uint64_t freeing_steps;              /* that have scanned or released history, since the start */
     bool is_freeing;
 };
 

@@ -619,6 +619,8 @@ int retention_reclaim_continue(struct gossip_retention *retention, uint64_t now_
         gossip_update_wake(update, now_ms + RETRY_MS);
         return 0;
     }
+    if (run->phase == RECLAIM_SCANNING || run->phase == RECLAIM_RELEASING)
+        retention->reclaim.freeing_steps++;
     if (run->deletions_left > 0) {
         update->again = true;
         delete_some(retention, update);
@@ -655,6 +657,7 @@ struct gossip_space_status retention_reclaim_status(const struct gossip_retentio
 {
     struct gossip_space_status status = quorum_space_status(retention->quorum);
     status.freed_bytes = retention->reclaim.freed_bytes;
+    status.freeing_steps = retention->reclaim.freeing_steps;
     status.is_freeing = retention->reclaim.run.phase != RECLAIM_IDLE;
     return status;
 }

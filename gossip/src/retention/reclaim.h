@@ -94,7 +94,7 @@ struct retention_reclaim {
     struct {
         uint64_t at_ms, until_ms, free_bytes, applied;
     } refusal;
-    uint64_t started_ms, freed_bytes;
+    uint64_t started_ms, freed_bytes, freeing_steps;
 };
 
 /* Makes space for data of a commit: evicts cached data, and then frees history. is_fetch: as for retention_evict_for_fetch.

@@ -50,6 +50,8 @@ struct replica_space {
     enum replica_space_level level;
     /* For waiters */
     uint64_t progress; /* It rises whenever bytes arrive or are evicted. */
+    uint64_t
+        freeing_steps; /* It rises while a voter searches its history for data to free, and releases that. */
     bool is_returning; /* Files of drafts are about to leave the disk. */
     bool has_failed;   /* The store cannot be written. */
 };

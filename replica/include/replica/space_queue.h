@@ -18,12 +18,12 @@
 
 /* What an operation has seen since its first refusal. It starts zeroed. */
 struct replica_space_wait {
-    uint64_t progress, held, progress_ms;
+    uint64_t progress, freeing_steps, held, progress_ms;
     unsigned refusals;
 };
 
 /* After a request for space has ended with `code`: whether it is worth repeating. BUSY means that readers have the space,
- * and is repeated until the ledger has made no progress for timeout_ms. NOSPACE is final once the ledger is the same at two
+ * and is repeated until the ledger has shown no progress or freeing for timeout_ms. NOSPACE is final once the ledger is the same at two
  * refusals in a row; otherwise another operation may have taken what was freed for this one. */
 bool replica_space_queue_may_retry(struct replica_space_wait *wait, const struct replica_space *space,
                                    int code, uint64_t now_ms, uint32_t timeout_ms);

@@ -98,6 +98,7 @@ struct replica_space world_space_read(struct world *world, size_t at)
     ledger.available = get_available(node);
     ledger.level = node->space.level;
     ledger.progress = gossip_cache_status(node->peer).progress;
+    ledger.freeing_steps = gossip_space_status(node->peer).freeing_steps;
     ledger.is_returning = node->lost_names.size > 0 || node->unnamed.size > 0;
     ledger.has_failed = node->failed;
     return ledger;

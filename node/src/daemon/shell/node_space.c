@@ -113,6 +113,7 @@ struct replica_space node_space_read(struct node *node)
 {
     struct replica_space space = read_ledger(node);
     space.progress = count_progress(node);
+    space.freeing_steps = gossip_space_status(node->peer).freeing_steps;
     return space;
 }
 

@@ -14,8 +14,11 @@ bool replica_space_queue_may_retry(struct replica_space_wait *wait, const struct
     const bool has_progress = wait->progress_ms == 0 || space->progress != wait->progress,
                has_changed = has_progress || replica_space_held(space) != wait->held;
     const bool is_refused = code == REPLICA_E_NOSPACE && !space->is_returning;
-    if (has_progress)
+
+    /* The search of a large history frees nothing for a long time. It is no progress, so that its refusal is believed. */
+    if (has_progress || space->freeing_steps != wait->freeing_steps)
         wait->progress_ms = now_ms;
+    wait->freeing_steps = space->freeing_steps;
     wait->progress = space->progress;
     wait->held = replica_space_held(space);
     if (is_refused && ((wait->refusals > 0 && !has_changed) || ++wait->refusals == ATTEMPTS_MAX ||

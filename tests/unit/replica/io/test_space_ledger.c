@@ -72,6 +72,19 @@ static void a_refusal_is_final_when_the_ledger_is_unchanged(void **state)
     assert_false(replica_space_queue_may_retry(&wait, &space, REPLICA_E_BUSY, 1001, 1000));
 }
 
+static void a_long_search_of_the_history_is_awaited_and_its_refusal_believed(void **state)
+{
+    struct replica_space space = {.stored = 100};
+    struct replica_space_wait wait = {0};
+    uint64_t now_ms = 1;
+    (void)state;
+
+    assert_true(replica_space_queue_may_retry(&wait, &space, REPLICA_E_NOSPACE, now_ms, 1000));
+    for (; now_ms < 10000; now_ms += 500, space.freeing_steps++)
+        assert_true(replica_space_queue_may_retry(&wait, &space, REPLICA_E_BUSY, now_ms, 1000));
+    assert_false(replica_space_queue_may_retry(&wait, &space, REPLICA_E_NOSPACE, now_ms, 1000));
+}
+
 /* Adapters */
 
 struct fake_disk {
@@ -151,6 +164,7 @@ int main(void)
         cmocka_unit_test(a_reservation_leaves_what_is_promised),
         cmocka_unit_test(the_critical_level_lasts_until_the_reserve_fits_twice),
         cmocka_unit_test(a_refusal_is_final_when_the_ledger_is_unchanged),
+        cmocka_unit_test(a_long_search_of_the_history_is_awaited_and_its_refusal_believed),
         cmocka_unit_test(a_full_disk_releases_the_reserve),
         cmocka_unit_test(leveldb_claims_the_space_of_each_write_and_sync),
     };

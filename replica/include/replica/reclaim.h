@@ -9,6 +9,7 @@
 #ifndef REPLICA_RECLAIM_H
 #define REPLICA_RECLAIM_H
 
+#include "replica/map_current.h"
 #include "replica/volume.h"
 
 /* A scan returns at least this many candidates, if there are so many. Another scan finds the next ones. */
@@ -79,6 +80,7 @@ struct replica_reclaim {
     void *context;
     /* The record that the scan has read last. */
     struct replica_buffer key, value;
+    struct replica_map_current current;
 };
 /* Frees everything. The struct can be used again afterwards. */
 void replica_reclaim_close(struct replica_reclaim *reclaim);

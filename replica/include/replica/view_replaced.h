@@ -6,6 +6,7 @@
 #ifndef REPLICA_VIEW_REPLACED_H
 #define REPLICA_VIEW_REPLACED_H
 
+#include "replica/map_current.h"
 #include "replica/view.h"
 
 /* A position in a depth-first walk. It starts zeroed, at the view's root. */
@@ -13,6 +14,7 @@ struct replica_view_replaced_walk {
     struct replica_buffer directory; /* that is being listed */
     struct replica_buffer after;     /* the last name that was passed there */
     bool is_alias_passed;            /* That name's alias, which follows it, was passed too. */
+    struct replica_map_current current;
 };
 
 /* Continues the walk until *reads reaches reads_max: AGAIN until 0. A content may be visited several times. The view may

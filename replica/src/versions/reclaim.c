@@ -174,6 +174,7 @@ static int add_candidate(struct replica_reclaim *reclaim, struct replica_reclaim
 void replica_reclaim_rewind(struct replica_reclaim *reclaim)
 {
     replica_buffer_clear(&reclaim->key);
+    replica_map_current_close(&reclaim->current);
 }
 
 void replica_reclaim_close(struct replica_reclaim *reclaim)
@@ -182,6 +183,7 @@ void replica_reclaim_close(struct replica_reclaim *reclaim)
     free(reclaim->candidates);
     replica_buffer_close(&reclaim->key);
     replica_buffer_close(&reclaim->value);
+    replica_map_current_close(&reclaim->current);
     *reclaim = (struct replica_reclaim){0};
 }
 
@@ -230,7 +232,7 @@ static int has_outlived_removal(struct scan *scan, bool *ret_has)
     return map_show_has_link(&scan->volume->map, &object, scan->replaced_seq, ret_has);
 }
 
-/* Whether releasing the version could free any data. */
+/* Whether releasing the version could free any data. AGAIN: the next call of the scan returns to this record. */
 static int holds_data(struct scan *scan, bool *ret_holds)
 {
     const struct replica_map *map = &scan->volume->map;
@@ -239,8 +241,8 @@ static int holds_data(struct scan *scan, bool *ret_holds)
     scan->reads++;
     if (rv != 0 || !*ret_holds)
         return rv;
-    scan->reads += 3;
-    rv = map_reference_is_current(map, &scan->version.entry.blob.content, &stays);
+    rv = replica_map_current_has(&scan->reclaim->current, map, &scan->version.entry.blob.content,
+                                 &scan->reads, &stays);
     if (rv == 0 && !stays)
         rv = has_outlived_removal(scan, &stays);
     *ret_holds = !stays;

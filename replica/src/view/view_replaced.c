@@ -7,9 +7,8 @@
 
 #include <string.h>
 
-#define PAGE_NAMES     32
-#define READS_PER_FILE 3 /* to find its content's references, and the current version of one */
-#define FOUND_CHILD    1 /* ends a page at a subdirectory */
+#define PAGE_NAMES  32
+#define FOUND_CHILD 1 /* ends a page at a subdirectory */
 
 struct page {
     struct replica_view_replaced_walk *walk;
@@ -49,8 +48,8 @@ static int visit_name(void *context, struct replica_path key, struct replica_pat
         replica_contents_origin_is(&blob->content))
         return 0;
 
-    page->reads += READS_PER_FILE;
-    const int rv = map_reference_is_current(page->map, &blob->content, &is_current);
+    const int rv =
+        replica_map_current_has(&page->walk->current, page->map, &blob->content, &page->reads, &is_current);
     if (rv == 0 && !is_current)
         page->visit(page->context, &blob->content);
     return rv;
@@ -110,6 +109,10 @@ int replica_view_replaced_walk(struct replica_view_replaced_walk *walk, struct r
         if (rv == REPLICA_E_CORRUPT || rv == REPLICA_E_IO || rv == REPLICA_E_NOMEM)
             return rv;
 
+        /* The search for a content with many names was interrupted, and continues when the page is listed again. */
+        if (rv == REPLICA_E_AGAIN)
+            continue;
+
         const bool has_ended = rv < 0 || (rv == 0 && !more);
         if (has_ended && walk->directory.size == 0)
             return 0;
@@ -128,5 +131,6 @@ void replica_view_replaced_close(struct replica_view_replaced_walk *walk)
 {
     replica_buffer_close(&walk->directory);
     replica_buffer_close(&walk->after);
+    replica_map_current_close(&walk->current);
     walk->is_alias_passed = false;
 }

@@ -55,6 +55,10 @@ static inline uint64_t map_key_number(const struct replica_scan *scan)
     return replica_u64_decode(scan->key + scan->key_n - 8);
 }
 
+/* The scan is on an older version of a target that it has dealt with. *older_n counts these, and after a few the scan seeks the
+ * next target. */
+void map_key_pass_older(struct replica_scan *scan, size_t *older_n);
+
 /* Records whose keys end with an inverted place lie together by what they are about, the newest first. In a
  * walk over them this finds the one of each group that counted at some place; zero it at first. */
 struct map_newest {
@@ -131,9 +135,12 @@ void map_reference_forget(const struct replica_map *map, const uint8_t *key, siz
 /* Whether the version, whose record has this key, still references its content. */
 int map_reference_is_kept(const struct replica_map *map, const uint8_t *key, size_t n,
                           const struct replica_version *version, bool *ret_is_kept);
-/* Whether any name has this content now. */
+/* Whether any name has this content now. A pass over many files uses replica/map_current.h instead. */
 int map_reference_is_current(const struct replica_map *map, const struct replica_content_id *content,
                              bool *ret_is_current);
+/* The same in steps: it examines at most *targets_left targets, and subtracts them. AGAIN until 0. position is empty at first. */
+int map_reference_search(const struct replica_map *map, const struct replica_content_id *content,
+                         struct replica_buffer *position, size_t *targets_left, bool *ret_is_current);
 
 /* replica/map_extended.h. The first records that the op extends the version before it, and returns whether it does. The others
  * take the key of a version's record. */
@@ -223,6 +230,8 @@ int map_show_has_link(const struct replica_map *map, const struct replica_id *ob
 int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
                        int (*visit)(void *context, const struct replica_target_name *name), void *context);
 #define MAP_LINKS_MAX 65000 /* counted at most: as ext4 allows */
+int map_show_count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                         uint32_t *ret_n);
 
 /* Shown by rule only. */
 void map_show_default_directory(struct replica_version *version);

@@ -215,17 +215,17 @@ static int visit_target(struct names *names, const struct replica_target_name *n
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-int map_reference_names_at(struct replica_kv *kv, char prefix, const struct replica_map *map, uint64_t seq,
-                           const struct replica_content_id *content, replica_map_name_fn visit, void *context)
+/* position and left: as a scan has them, for targets; both may be NULL. */
+static int visit_targets(struct replica_kv *kv, char prefix, struct names *names,
+                         struct replica_buffer *position, size_t *left)
 {
-    struct names names = {.map = map, .seq = seq, .content = content, .visit = visit, .context = context};
     struct map_key at;
     uint8_t id[REPLICA_CONTENT_ID_SIZE];
-    replica_content_id_encode(content, id);
+    replica_content_id_encode(names->content, id);
     map_key_set(&at, &prefix, 1);
     map_key_append(&at, id, sizeof id);
-    map_key_append(&at, map->volume.bytes, sizeof map->volume.bytes);
-    struct replica_scan scan = MAP_SCAN(kv, at, 0);
+    map_key_append(&at, names->map->volume.bytes, REPLICA_ID_SIZE);
+    struct replica_scan scan = MAP_SCAN(kv, at, 0, .position = position, .left = left);
     while (replica_scan_next(&scan)) {
         const size_t n = target_size(scan.rest, scan.rest_n);
         char text[REPLICA_PATH_MAX + 1];
@@ -236,10 +236,17 @@ int map_reference_names_at(struct replica_kv *kv, char prefix, const struct repl
             break;
         map_key_set(&at, scan.key, scan.prefix_n + n);
         map_key_append(&at, "\x01", 1); /* behind all versions of that target: they go on with 00 */
-        scan.rv = visit_target(&names, &name);
+        scan.rv = visit_target(names, &name);
         replica_scan_seek(&scan, at.bytes, at.size);
     }
     return replica_scan_end(&scan);
+}
+
+int map_reference_names_at(struct replica_kv *kv, char prefix, const struct replica_map *map, uint64_t seq,
+                           const struct replica_content_id *content, replica_map_name_fn visit, void *context)
+{
+    struct names names = {.map = map, .seq = seq, .content = content, .visit = visit, .context = context};
+    return visit_targets(kv, prefix, &names, NULL, NULL);
 }
 
 int replica_map_reference_current_names(const struct replica_map *map,
@@ -256,10 +263,17 @@ static int stop_at_name(void *context, struct replica_path path)
     return 1;
 }
 
+int map_reference_search(const struct replica_map *map, const struct replica_content_id *content,
+                         struct replica_buffer *position, size_t *targets_left, bool *ret_is_current)
+{
+    struct names names = {.map = map, .seq = MAP_NOW, .content = content, .visit = stop_at_name};
+    const int rv = visit_targets(map->kv, 'r', &names, position, targets_left);
+    *ret_is_current = rv > 0;
+    return rv > 0 ? 0 : rv;
+}
+
 int map_reference_is_current(const struct replica_map *map, const struct replica_content_id *content,
                              bool *ret_is_current)
 {
-    const int rv = replica_map_reference_current_names(map, content, stop_at_name, NULL);
-    *ret_is_current = rv > 0;
-    return rv > 0 ? 0 : rv;
+    return map_reference_search(map, content, NULL, NULL, ret_is_current);
 }

@@ -4,6 +4,8 @@
  * are cut at the same offsets, so that keeps the order too. */
 #include "metadata/map/tag_store.h"
 
+#include "replica/number.h"
+
 #include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -297,16 +299,19 @@ bool replica_tag_store_is_whiteout(const struct replica_entry *entry)
     return entry->kind == REPLICA_KIND_LINK && replica_id_equal(&entry->object, &object);
 }
 
-int replica_tag_store_each_record(const struct replica_map *map, uint64_t apply_seq, struct replica_path path,
-                                  replica_tag_store_record_fn *visit, void *context)
+/* Visits the records of a path from that generation down. */
+static int visit_records(const struct replica_map *map, uint64_t apply_seq, struct replica_path path,
+                         uint32_t highest, replica_tag_store_record_fn *visit, void *context)
 {
     struct map_newest newest = {.found = {.size = 0}};
     struct replica_version version = {0};
-    struct map_key group;
+    struct map_key group, from;
     tag_store_key_start(&group, &map->volume, TAG_STORE_PATH(REPLICA_TAG_STORE));
     append_path(&group, path);
     map_key_append(&group, "", 1);
-    struct replica_scan scan = MAP_SCAN(map->kv, group, MAP_VERSION_SIZE);
+    map_key_set(&from, group.bytes, group.size);
+    tag_store_key_append_number(&from, ~highest);
+    struct replica_scan scan = MAP_SCAN_FROM(map->kv, from, group.size, MAP_VERSION_SIZE);
     while (map_newest_next(&newest, &scan, apply_seq)) {
         const uint32_t generation = tag_store_key_generation(&group, scan.key, scan.key_n);
         scan.rv = map_version_decode(scan.value, scan.value_n, &version);
@@ -317,29 +322,60 @@ int replica_tag_store_each_record(const struct replica_map *map, uint64_t apply_
     return replica_scan_end(&scan);
 }
 
+int replica_tag_store_each_record(const struct replica_map *map, uint64_t apply_seq, struct replica_path path,
+                                  replica_tag_store_record_fn *visit, void *context)
+{
+    return visit_records(map, apply_seq, path, REPLICA_TAG_STORE_NEVER, visit, context);
+}
+
 /* The generations that show a record */
+
+#define NEWER_MAX    8  /* records that are passed before the search begins nearer to its goal */
+#define WINDOW_SCALE 16 /* by which that distance grows */
 
 struct lifetime {
     uint32_t first, end;
+    size_t newer_left;
+    bool is_live; /* The record of the first generation was found. */
 };
 
 static int shorten_lifetime(void *context, uint32_t generation, const struct replica_version *version)
 {
     struct lifetime *lifetime = context;
     (void)version;
-    if (generation > lifetime->first)
-        lifetime->end = generation;
-    return generation == lifetime->first;
+
+    lifetime->is_live = generation == lifetime->first;
+    if (generation <= lifetime->first)
+        return 1;
+
+    lifetime->end = generation;
+    return --lifetime->newer_left == 0;
 }
 
 int replica_tag_store_find_end(const struct replica_map *map, uint64_t apply_seq,
                                const struct replica_tag_record *record, uint32_t *ret_end)
 {
-    struct lifetime lifetime = {record->generation, REPLICA_TAG_STORE_NEVER};
-    const int rv = replica_tag_store_each_record(map, apply_seq, record->path, shorten_lifetime, &lifetime);
+    const uint32_t first = record->generation;
+    struct lifetime lifetime = {first, REPLICA_TAG_STORE_NEVER, NEWER_MAX, false};
+
+    int rv = replica_tag_store_each_record(map, apply_seq, record->path, shorten_lifetime, &lifetime);
+
+    /* The end is the record before this one, but a cursor cannot step back. A file that changes with each of many tags is
+     * therefore searched in growing windows, of which one is certain to have a newer record. */
+    if (rv > 0 && lifetime.newer_left == 0) {
+        const uint64_t newer = lifetime.end;
+        lifetime = (struct lifetime){first, REPLICA_TAG_STORE_NEVER, SIZE_MAX, false};
+
+        for (uint64_t window = 1, highest = 0;
+             rv >= 0 && lifetime.end == REPLICA_TAG_STORE_NEVER && highest < newer; window *= WINDOW_SCALE) {
+            highest = replica_min(first + window, newer);
+            rv = visit_records(map, apply_seq, record->path, (uint32_t)highest, shorten_lifetime, &lifetime);
+        }
+    }
     if (rv < 0)
         return rv;
-    *ret_end = rv > 0 ? lifetime.end : lifetime.first;
+
+    *ret_end = lifetime.is_live ? lifetime.end : first;
     return 0;
 }
 

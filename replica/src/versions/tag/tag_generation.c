@@ -34,6 +34,7 @@ struct tag_generation {
     bool scans, has_scanned, has_paused;
     struct map_key scanned;      /* the "PARENT 00 NAME" that the scan has compared last */
     struct map_key entered;      /* the directory of the source that it is in */
+    struct view_known absent;    /* The source shows nothing at this path. */
     struct replica_buffer queue; /* paths to compare, each with a NUL */
     size_t queue_at;
     struct replica_set queued, expanded, fates; /* paths; objects whose names are queued; struct link_fate */
@@ -55,6 +56,22 @@ static int find_shown(const struct tag_side *side, struct replica_path path,
     char text[REPLICA_PATH_MAX + 1];
     const int rv = replica_path_join(side->root, path, text, &path);
     return or_nothing(rv != 0 ? rv : map_show_find(&side->map, path, side->seq, ret_version), ret_version);
+}
+
+/* To find that a directory is missing, the map searches all subdirectories that it has had. Those of a removed tree come next,
+ * and need no search of their own. */
+static int find_in_source(struct tag_generation *generation, struct replica_path path,
+                          struct replica_version *ret_version)
+{
+    struct view_known *absent = &generation->absent;
+
+    if (absent->any && view_lookup_known_prefix(absent, path) == absent->size)
+        return or_nothing(REPLICA_E_NOTFOUND, ret_version);
+
+    const int rv = find_shown(&generation->source, path, ret_version);
+    if (rv == 0 && ret_version->entry.kind == 0 && path.size > 0)
+        view_lookup_remember(absent, path);
+    return rv;
 }
 
 /* Errors: NOTFOUND (not even a tombstone), TOOBIG. */
@@ -281,7 +298,7 @@ static int follow_change(struct tag_generation *generation, struct replica_path 
 static int compare_queued(struct tag_generation *generation, struct replica_path path)
 {
     struct replica_version wanted = {0}, present = {0};
-    int rv = find_shown(&generation->source, path, &wanted);
+    int rv = find_in_source(generation, path, &wanted);
     if (rv == 0)
         rv = or_nothing(find_stored(&generation->tip, path, &present), &present);
     if (rv == 0 && !generation->scans)
@@ -347,14 +364,14 @@ static int compare_scanned(struct tag_generation *generation, struct tag_names *
     if (rv == 0)
         rv = tag_names_is_plain(source, &is_plain);
     if (rv == 0 && !is_plain)
-        rv = find_shown(&generation->source, source->path, &source->version);
+        rv = find_in_source(generation, source->path, &source->version);
     return rv != 0 ? rv : settle_path(generation, source->path, &source->version, present);
 }
 
 static int compare_unstored(struct tag_generation *generation, const struct tag_names *tip)
 {
     struct replica_version wanted = {0};
-    int rv = find_shown(&generation->source, tip->path, &wanted);
+    int rv = find_in_source(generation, tip->path, &wanted);
     if (rv == 0)
         rv = wanted.entry.kind == 0 ? settle_path(generation, tip->path, &wanted, &tip->version.entry)
                                     : enqueue_path(generation, tip->path);

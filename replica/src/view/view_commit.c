@@ -97,6 +97,9 @@ void replica_view_commit_freeze_empty(struct replica_view *view, const struct re
 
 /* Op lists */
 
+#define KEY_HEAD   (1 + REPLICA_ID_SIZE) /* of a record's key, before the target */
+#define INDEX_HEAD (KEY_HEAD + 8)        /* the same in the index of generations */
+
 /* What a change is based on, as others know it: by a stamp. A record that was written over one of the view's
  * own changes names the generation of that, which has a stamp once it is committed. AGAIN: it never was, so
  * that what it was based on itself counts. */
@@ -223,13 +226,18 @@ static int begin_op(struct op_builder *builder, const uint8_t *target, size_t n)
     return resolve(builder, &builder->record);
 }
 
+static bool is_in_hand(const struct op_builder *builder, const uint8_t *target, size_t n)
+{
+    return builder->pending && n == builder->target_n && memcmp(target, builder->target, n) == 0;
+}
+
 /* A record of the frozen range; those of one target come newest first. */
 static int add_record(struct op_builder *builder, const uint8_t *target, size_t n, const uint8_t *value,
                       size_t value_n)
 {
     struct view_record older;
     int rv = 0;
-    if (builder->pending && n == builder->target_n && memcmp(target, builder->target, n) == 0) {
+    if (is_in_hand(builder, target, n)) {
         if (builder->resolved)
             return 0;
         view_record_init(&older);
@@ -245,40 +253,134 @@ static int add_record(struct op_builder *builder, const uint8_t *target, size_t 
     return rv == 0 ? begin_op(builder, target, n) : rv;
 }
 
-/* A single generation's, by its index: whatever else the view holds costs nothing. */
-static int add_generation(struct op_builder *builder, struct replica_buffer *position, size_t max)
+/* A commit mostly has one generation, and one more for each directory that was moved. */
+#define MERGED_MAX 8
+
+/* The index of one generation, whose keys are in the order of targets. */
+struct generation_scan {
+    uint64_t generation;
+    struct map_key from;
+    struct replica_scan scan;
+};
+
+/* Finds the commit's generations that have records, the oldest first. *ret_n is above MERGED_MAX if they do not fit. */
+static int find_generations(const struct replica_view *view, struct generation_scan scans[MERGED_MAX],
+                            size_t *ret_n)
 {
-    const struct replica_view *view = builder->view;
-    struct map_key prefix, overlay;
-    view_index_generation_key(view, view->frozen.low, &prefix);
-    struct replica_scan scan = MAP_SCAN(view->views->log, prefix, 1, .position = position, .left = &max);
-    while (replica_scan_next(&scan)) {
-        map_key_start(&overlay, 'x', &view->info.options.id);
-        map_key_append(&overlay, scan.rest, scan.rest_n);
-        scan.rv = flush_op(builder);
-        if (scan.rv == 0)
-            scan.rv = view_record_indexed(view, &overlay, view->frozen.low, &builder->record);
-        if (scan.rv == 0)
-            scan.rv = begin_op(builder, scan.rest, scan.rest_n);
+    uint64_t generation = view->frozen.low - 1;
+
+    for (*ret_n = 0; *ret_n <= MERGED_MAX && generation < view->frozen.high;) {
+        const int rv = view_index_next_generation(view, generation + 1, &generation);
+        if (rv != 0)
+            return rv;
+        if (!view_settle_includes(view, generation))
+            continue;
+
+        if (*ret_n < MERGED_MAX)
+            scans[*ret_n].generation = generation;
+        ++*ret_n;
     }
-    return replica_scan_end(&scan);
+    return 0;
+}
+
+/* The prefix and the position are keys of records. */
+static void begin_scan(const struct replica_view *view, const struct map_key *prefix,
+                       const struct replica_buffer *position, struct generation_scan *index)
+{
+    view_index_generation_key(view, index->generation, &index->from);
+    const size_t prefix_n = index->from.size + prefix->size - KEY_HEAD;
+
+    if (position->size > 0)
+        map_key_append(&index->from, position->data + KEY_HEAD, position->size - KEY_HEAD - MAP_VERSION_SIZE);
+    else
+        map_key_append(&index->from, prefix->bytes + KEY_HEAD, prefix->size - KEY_HEAD);
+
+    index->scan = (struct replica_scan)MAP_SCAN_FROM(view->views->log, index->from, prefix_n, 0);
+    (void)replica_scan_next(&index->scan);
+}
+
+/* The scan with the lowest target, and of these the one of the newest generation. NULL: all have ended. */
+static struct generation_scan *find_next(struct generation_scan *scans, size_t n)
+{
+    struct generation_scan *next = NULL;
+
+    for (struct generation_scan *index = scans; index < scans + n; index++) {
+        const struct replica_scan *scan = &index->scan;
+        if (scan->key == NULL)
+            continue;
+        if (next == NULL ||
+            replica_bytes_compare(scan->key + INDEX_HEAD, scan->key_n - INDEX_HEAD,
+                                  next->scan.key + INDEX_HEAD, next->scan.key_n - INDEX_HEAD) <= 0)
+            next = index;
+    }
+    return next;
+}
+
+/* Adds the record at which the scan is. If its target is new and *left is used up, it sets the position there instead: AGAIN. */
+static int add_indexed(struct op_builder *builder, const struct generation_scan *index, size_t *left,
+                       struct replica_buffer *position)
+{
+    const uint8_t *target = index->scan.key + INDEX_HEAD;
+    const size_t n = index->scan.key_n - INDEX_HEAD;
+    const bool is_new = !is_in_hand(builder, target, n);
+    struct replica_buffer value = {0};
+    struct map_key key;
+
+    if (n > MAP_TARGET_MAX)
+        return REPLICA_E_CORRUPT;
+    map_key_start(&key, 'x', &builder->view->info.options.id);
+    map_key_append(&key, target, n);
+    map_key_append_inverted(&key, index->generation);
+
+    if (is_new && *left == 0) {
+        replica_buffer_clear(position);
+        return replica_buffer_append(position, key.bytes, key.size) != 0 ? REPLICA_E_NOMEM : REPLICA_E_AGAIN;
+    }
+    if (is_new)
+        --*left;
+
+    int rv = replica_kv_get(builder->view->views->log, key.bytes, key.size, &value);
+    if (rv == 0)
+        rv = add_record(builder, target, n, value.data, value.size);
+    replica_buffer_close(&value);
+    return rv == REPLICA_E_NOTFOUND ? REPLICA_E_CORRUPT : rv;
+}
+
+/* The records of a few generations, by their indexes: whatever else the view holds costs nothing. */
+static int merge_generations(struct op_builder *builder, struct generation_scan *scans, size_t n,
+                             const struct map_key *prefix, struct replica_buffer *position, size_t max)
+{
+    struct generation_scan *next;
+    int rv = 0;
+
+    for (size_t i = 0; i < n; i++)
+        begin_scan(builder->view, prefix, position, &scans[i]);
+
+    while (rv == 0 && (next = find_next(scans, n)) != NULL) {
+        rv = add_indexed(builder, next, &max, position);
+        if (rv == 0)
+            (void)replica_scan_next(&next->scan);
+    }
+
+    /* A scan that has failed looks like one that has ended, so its error comes first. */
+    for (size_t i = 0; i < n; i++)
+        if (replica_scan_end(&scans[i].scan) != 0)
+            rv = scans[i].scan.rv;
+    return rv;
 }
 
 #define LOOKS_PER_OP 16 /* records that are not the commit's are passed over this much faster */
 
-/* Those of several generations, as they are after a commit that was taken back, or after a directory was
- * moved: in the order of targets, out of all that the view has. */
+/* Those of many generations: in the order of targets, out of all that the view has. */
 static int add_generations(struct op_builder *builder, const struct map_key *prefix,
                            struct replica_buffer *position, size_t max)
 {
-    const size_t head = 1 + REPLICA_ID_SIZE; /* of the keys, before the target */
     const struct replica_view *view = builder->view;
     struct replica_scan scan = MAP_SCAN(view->views->log, *prefix, MAP_VERSION_SIZE, .position = position);
     for (size_t looks = 0; replica_scan_next(&scan); looks++) {
-        const uint8_t *target = scan.key + head;
-        const size_t target_n = scan.key_n - head - MAP_VERSION_SIZE;
-        const bool same = builder->pending && target_n == builder->target_n &&
-                          memcmp(target, builder->target, target_n) == 0;
+        const uint8_t *target = scan.key + KEY_HEAD;
+        const size_t target_n = scan.key_n - KEY_HEAD - MAP_VERSION_SIZE;
+        const bool same = is_in_hand(builder, target, target_n);
         if (looks >= max * LOOKS_PER_OP && !same) {
             scan.rv = REPLICA_E_AGAIN;
         } else if (view_settle_includes(view, ~map_key_number(&scan))) {
@@ -305,10 +407,17 @@ int view_commit_ops_of_records(struct replica_view *view, const struct map_key *
                                uint64_t *op_count, uint64_t *byte_count)
 {
     struct op_builder builder = {.view = view, .ops = ops, .op_count = op_count, .byte_count = byte_count};
-    int rv, flushed = 0;
+    struct generation_scan scans[MERGED_MAX];
+    size_t n;
+    int flushed = 0;
     view_record_init(&builder.record);
-    rv = view->frozen.low == view->frozen.high ? add_generation(&builder, position, max)
-                                               : add_generations(&builder, prefix, position, max);
+
+    int rv = find_generations(view, scans, &n);
+    if (rv == 0 && n <= MERGED_MAX)
+        rv = merge_generations(&builder, scans, n, prefix, position, max);
+    else if (rv == 0)
+        rv = add_generations(&builder, prefix, position, max);
+
     if (rv == 0 || rv == REPLICA_E_AGAIN)
         flushed = flush_op(&builder);
     view_record_close(&builder.record);

@@ -15,6 +15,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -22,11 +23,20 @@
 
 #define MOVE_READS_MAX 2000 /* of one call: a few milliseconds */
 #define MOVE_CALLS_MAX 64   /* to move a directory name by name; a larger one moves whole */
+#define MOVE_QUICK_MAX 2000 /* entries that move name by name in about 50 ms */
 
 int view_stage_is_too_large(struct replica_view *view, struct replica_path dir, size_t max, bool *ret_whole)
 {
+    size_t entries_max = MOVE_CALLS_MAX * max;
+
     *ret_whole = max == 0;
-    return max == 0 ? 0 : view_graft_holds_more(view, dir, MOVE_CALLS_MAX * max, ret_whole);
+    if (*ret_whole)
+        return 0;
+
+    /* Only a reload frees the places of grafts, so half of them are left to the directories that need them most. */
+    if (view_graft_record_has_place(view, VIEW_GRAFTS_MAX / 2))
+        entries_max = replica_min(entries_max, MOVE_QUICK_MAX);
+    return view_graft_holds_more(view, dir, entries_max, ret_whole);
 }
 
 /* Forgets what lies in the stage, in pieces: AGAIN. */

@@ -302,11 +302,33 @@ static void renaming_follows_posix(void **state)
     assert_string_equal(list(view, ""), "empty/ ");
 }
 
+static void a_large_directory_moves_in_one_step_until_half_of_the_grafts_are_used(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+    const char *const names[] = {"from", "to"};
+    unsigned moves = 0;
+    char name[32];
+
+    assert_int_equal(mkdir_at(fixture, view, "from"), 0);
+    for (unsigned i = 0; i <= 2000; i++) {
+        snprintf(name, sizeof name, "from/%u", i);
+        assert_int_equal(put(fixture, view, name, "x"), 0);
+    }
+
+    while (done(fixture,
+                replica_view_rename(view, support_path(names[moves % 2]), support_path(names[1 - moves % 2]),
+                                    250 /* as a mount */, &fixture->log)) == 0)
+        moves++;
+    assert_int_equal(moves, 17 /* with two of the 64 grafts each */);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_committed_tree_can_be_removed),
         TEST(a_directory_moves_whole),
+        TEST(a_large_directory_moves_in_one_step_until_half_of_the_grafts_are_used),
         TEST(a_move_that_is_cut_off_leaves_all_as_it_was),
         TEST(a_commit_passes_a_move),
         TEST(two_commits_pass_a_move),

@@ -29,6 +29,7 @@ struct replica_map {
      * has something there, which revives the directory too */
     int (*has_below)(void *context, struct replica_path dir, bool *ret_has);
     void *context;
+    bool omits_link_counts; /* Shown reads leave `links` at 1, and so do not read all names of an object. */
 };
 
 /* One version of a target. Owns its bytes: _init before, _close after. */

@@ -237,7 +237,7 @@ int replica_view_links_find(struct replica_view *view, const struct replica_id *
 int replica_view_lookup_sub(struct replica_view *view);
 
 /* The volume as it was at an older place of its order, whatever the view's snapshot and drafts: whole only
- * from swept_seq on (replica/volume.h). Errors as replica_map_list. */
+ * from swept_seq on (replica/volume.h). Links are not counted. Errors as replica_map_list. */
 int replica_view_list_at(struct replica_view *view, uint64_t apply_seq, struct replica_path dir,
                          struct replica_path after, size_t max, size_t *reads, bool *ret_more,
                          int (*visit)(void *context, struct replica_path name,

@@ -162,6 +162,7 @@ static struct replica_view *new_view(struct replica_views *views)
         return NULL;
     view->views = views;
     view_removals_init(view);
+    view_link_counts_init(&view->link_counts);
     return view;
 }
 
@@ -231,6 +232,7 @@ static void free_view(struct replica_view *view)
     view_abandoned_close(view);
     view_previous_forget_moves(view);
     view_unseen_close(view);
+    view_link_counts_close(&view->link_counts);
     free(view->bases.items);
     free(view->move);
     free(view->scan);

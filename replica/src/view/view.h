@@ -33,6 +33,7 @@
 #include "replica/view_snapshot.h"
 #include "replica/view_unfinished.h"
 #include "view/view_generation.h"
+#include "view/view_link_counts.h"
 
 struct view_commit {
     uint64_t low, high; /* generations */
@@ -163,6 +164,7 @@ struct replica_view {
     struct view_known listed; /* it and all above it are shown as directories */
     struct view_known fresh;  /* the directory that was asked about last: is it new in this view? */
     enum view_freshness freshness;
+    struct view_known absent;          /* The snapshot shows nothing at it, and so nothing below it. */
     uint64_t undone;                   /* replica_view_reader_undone */
     struct view_unseen {               /* replica/view_unseen.h */
         struct replica_list notes;     /* of commits, until the node takes them */
@@ -179,6 +181,7 @@ struct replica_view {
     } times;
     struct view_bases bases;
     struct view_limit limit;
+    struct view_link_counts link_counts; /* A view of the past does not use them. */
     struct view_tentative tentative;
     struct replica_view_leftover leftover;
     struct replica_view_unfinished_report unfinished;
@@ -316,7 +319,7 @@ int view_full_path(const struct replica_view *view, struct replica_path path,
 
 void view_record_key(const struct replica_view *view, const struct replica_target_name *name,
                      struct map_key *ret_key);
-/* The map in which the view's snapshot is read, and the volume's own, for any other state. */
+/* The map in which the view's snapshot is read, and the volume's own, for any other state. Neither counts links. */
 struct replica_map view_map(const struct replica_view *view);
 struct replica_map view_volume_map(const struct replica_view *view);
 /* The same for shown reads beneath the overlay: it shows a removed directory in which the overlay has a live path. */
@@ -358,6 +361,10 @@ void view_lookup_past(struct replica_view *view, uint64_t high, struct replica_v
 bool view_has_overlay(const struct replica_view *view);
 /* How many names the object has, overlay and snapshot together. */
 int view_links_count(struct replica_view *view, const struct replica_id *object, uint32_t *ret_n);
+/* Sets that number in a version that the view shows. The lookups and pages below leave it at 1. */
+int view_links_show(struct replica_view *view, struct replica_version *version);
+/* Names may have changed in another way than by view_record_put and its variants. */
+void view_links_forget(const struct replica_view *view);
 /* Adds its names inside the view's sub-path, relative to that. Errors: also LIMIT. */
 int view_links_list(struct replica_view *view, const struct replica_id *object,
                     struct replica_path_set *names);
@@ -538,6 +545,10 @@ void view_index_generation_key(const struct replica_view *view, uint64_t generat
 /* Adds a record's keys to the indexes, or takes them out. overlay_key: its own key without the generation. */
 void view_index(const struct replica_view *view, const struct map_key *overlay_key, uint64_t generation,
                 const struct replica_entry *entry, bool add, struct replica_kv_batch *log);
+/* The same for a caller that changes no name of a link object, or adjusts the counts itself (view_link_counts.h). */
+void view_index_counted(const struct replica_view *view, const struct map_key *overlay_key,
+                        uint64_t generation, const struct replica_entry *entry, bool add,
+                        struct replica_kv_batch *log);
 typedef int (*view_index_visit_fn)(const struct replica_target_name *name, uint64_t generation,
                                    void *context);
 /* Visits the records of the generations from low to high, staged ones too. Older generations come first. A non-zero result ends the

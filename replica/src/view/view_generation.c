@@ -46,6 +46,7 @@ uint64_t view_generation_begin(struct replica_view *view, uint64_t n)
 void view_generation_set_floor(struct replica_view *view, uint64_t floor)
 {
     view->generations.floor = floor;
+    view_links_forget(view);
 }
 
 void view_generation_set_dirty_low(struct replica_view *view, uint64_t dirty_low)
@@ -73,6 +74,7 @@ void view_generation_drop_all(struct replica_view *view)
     generations->dirty_low = generations->newest;
     generations->stage = 0;
     generations->selected = 0;
+    view_links_forget(view);
 }
 
 /* The stage */

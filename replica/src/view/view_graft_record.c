@@ -149,6 +149,7 @@ void view_graft_record_rebase(struct replica_view *view, struct view_graft *graf
 {
     free(graft->past);
     graft->past = NULL;
+    view_links_forget(view);
     graft->snapshot = snapshot;
     graft->floor = floor;
     write_graft(view, graft, log);
@@ -210,6 +211,7 @@ void view_graft_record_forget_between(struct replica_view *view, uint64_t low, u
         graft_key(view, graft->generation, &key);
         replica_kv_batch_delete(log, key.bytes, key.size);
         free_graft(graft);
+        view_links_forget(view);
     }
     view->grafts_n = kept;
 }

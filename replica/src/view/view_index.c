@@ -63,6 +63,14 @@ static void mark(const struct map_key *key, bool add, struct replica_kv_batch *l
 void view_index(const struct replica_view *view, const struct map_key *overlay_key, uint64_t generation,
                 const struct replica_entry *entry, bool add, struct replica_kv_batch *log)
 {
+    view_links_forget(view);
+    view_index_counted(view, overlay_key, generation, entry, add, log);
+}
+
+void view_index_counted(const struct replica_view *view, const struct map_key *overlay_key,
+                        uint64_t generation, const struct replica_entry *entry, bool add,
+                        struct replica_kv_batch *log)
+{
     const uint8_t *target = overlay_key->bytes + HEAD;
     size_t target_n = overlay_key->size - HEAD;
     uint8_t tail[MAP_VERSION_SIZE] = {0};

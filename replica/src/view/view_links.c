@@ -4,6 +4,7 @@
 #include "replica/error.h"
 #include "replica/tag_store.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +19,12 @@ struct count {
     struct replica_path_set *names; /* gets all such names; NULL: not wanted */
     int names_code;
 };
+
+/* A search for one name ends with the first. */
+static bool is_complete(const struct count *count)
+{
+    return count->n >= MAP_LINKS_MAX || count->text_n > 0;
+}
 
 static void add_name(struct count *count, struct replica_path full)
 {
@@ -51,7 +58,7 @@ static int count_below(void *context, const struct replica_target_name *name)
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
     add_name(count, name->path);
-    return count->n >= MAP_LINKS_MAX;
+    return is_complete(count);
 }
 
 /* A name of the overlay counts if its newest record still makes it a link of the object. */
@@ -80,7 +87,7 @@ static int scan_overlay(const struct count *count, name_fn visit, void *context)
     map_key_start(&prefix, 'N', &count->view->info.options.id);
     map_key_append(&prefix, count->object->bytes, REPLICA_ID_SIZE);
     struct replica_scan scan = MAP_SCAN(count->view->views->log, prefix, MAP_VERSION_SIZE);
-    while (count->n < MAP_LINKS_MAX && replica_scan_next(&scan)) {
+    while (!is_complete(count) && replica_scan_next(&scan)) {
         const size_t n = scan.rest_n - MAP_VERSION_SIZE;
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
@@ -164,9 +171,9 @@ static int count_moved(struct count *count)
 {
     const struct replica_view *now = count->view->now != NULL ? count->view->now : count->view;
     struct places places = {.n = 0};
-    int rv = now->grafts_n == 0 ? 0 : find_places(count, now, &places);
+    int rv = now->grafts_n == 0 || is_complete(count) ? 0 : find_places(count, now, &places);
     count->derived = true;
-    for (size_t i = 0; i < places.n && rv == 0 && count->n < MAP_LINKS_MAX; i++) {
+    for (size_t i = 0; i < places.n && rv == 0 && !is_complete(count); i++) {
         const struct replica_target_name name = {.path = {places.items[i], strlen(places.items[i])}};
         rv = count_above(count, &name);
     }
@@ -187,10 +194,38 @@ static int count_all(struct count *count)
 
 int view_links_count(struct replica_view *view, const struct replica_id *object, uint32_t *ret_n)
 {
+    const struct replica_map map = view_map(view);
     struct count count = {.view = view, .object = object};
-    const int rv = count_all(&count);
+    int rv;
+    assert(view->now == NULL);
+
+    if (view_link_counts_find(&view->link_counts, object, ret_n))
+        return 0;
+
+    if (view_has_overlay(view))
+        rv = count_all(&count);
+    else
+        rv = map_show_count_links(&map, object, view->info.options.snapshot, &count.n);
+    if (rv != 0)
+        return rv;
+
+    view_link_counts_add(&view->link_counts, object, count.n);
     *ret_n = count.n;
-    return rv;
+    return 0;
+}
+
+int view_links_show(struct replica_view *view, struct replica_version *version)
+{
+    /* A view of the past is only asked for entries, and would have to count for each of them. */
+    if (replica_id_is_zero(&version->object) || view->now != NULL)
+        return 0;
+    return view_links_count(view, &version->object, &version->links);
+}
+
+void view_links_forget(const struct replica_view *view)
+{
+    if (view->now == NULL)
+        view_link_counts_forget(&view->link_counts);
 }
 
 int view_links_list(struct replica_view *view, const struct replica_id *object,

@@ -2,6 +2,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 #include "view/view_times.h"
 
 #include <assert.h>
@@ -9,6 +10,7 @@
 #include <string.h>
 
 #define LIST_READS_MAX 4000 /* of one call that has something to show: it ends early then */
+#define MERGED_FIRST   4    /* names of each stream */
 
 struct name {
     char key[REPLICA_NAME_MAX + 1], shown[REPLICA_NAME_MAX + 1];
@@ -59,38 +61,64 @@ static int take_name(void *context, struct replica_path key, struct replica_path
     return add_name(context, key, name, false);
 }
 
-/* The next overlay names of dir behind `after`, at most max of them, those that are gone too; so are those of
- * which only generations up to `below` know, before the directory was moved whole. */
+static bool shows_generation(const struct replica_view *view, uint64_t generation)
+{
+    return generation > view->generations.floor && generation <= view->generations.newest &&
+           generation != view->generations.stage;
+}
+
+/* The next overlay names of dir behind `after`, those that are gone too; so are those of which only generations up to `below`
+ * know, before the directory was moved whole. It looks at no more than max names, whether the view shows their records or not. */
 static int overlay_names(struct replica_view *view, struct replica_path dir, struct replica_path after,
                          uint64_t below, size_t max, struct names *names, bool *ret_more)
 {
-    struct view_record record;
+    char text[REPLICA_NAME_MAX];
+    struct replica_path last = {text, 0};
+    struct view_record record = {0};
     struct map_key key;
-    size_t prefix;
-    view_record_init(&record);
+    size_t older_n = 0;
+    bool is_added = false; /* the last name */
+    assert(max > 0);
+
     map_key_start(&key, 'x', &view->info.options.id);
     map_key_append_path(&key, dir, (struct replica_path){"", 0});
-    prefix = key.size;
+    const size_t prefix = key.size;
     map_key_append(&key, after.text, after.size);
     if (after.size > 0)
         map_key_append(&key, "\x01", 1);
+
     *ret_more = false;
     struct replica_scan scan = MAP_SCAN_FROM(view->views->log, key, prefix, MAP_VERSION_SIZE);
     while (replica_scan_next(&scan)) {
         const struct replica_path name = {(const char *)scan.rest, scan.rest_n - MAP_VERSION_SIZE};
         const uint64_t generation = ~map_key_number(&scan);
-        if (name.size == 0 || name.size > REPLICA_NAME_MAX || generation <= view->generations.floor ||
-            generation > view->generations.newest || generation == view->generations.stage ||
-            (names->n > 0 && compare_keys(&names->items[names->n - 1], name.text, name.size) == 0))
+        if (name.size == 0 || name.size > REPLICA_NAME_MAX)
             continue;
-        if (names->n == max) {
-            *ret_more = true;
-            break;
+
+        if (replica_bytes_compare(name.text, name.size, last.text, last.size) != 0) {
+            *ret_more = max-- == 0;
+            if (*ret_more)
+                break;
+            memcpy(text, name.text, name.size);
+            last.size = name.size;
+            is_added = false;
+            older_n = 0;
         }
-        scan.rv = view_record_decode(scan.value, scan.value_n, &record);
-        if (scan.rv == 0)
-            scan.rv = add_name(names, name, name, record.tombstone || generation <= below);
+
+        if (is_added || generation <= view->generations.floor) {
+            map_key_pass_older(&scan, &older_n);
+        } else if (shows_generation(view, generation)) {
+            scan.rv = view_record_decode(scan.value, scan.value_n, &record);
+            if (scan.rv == 0)
+                scan.rv = add_name(names, name, name, record.tombstone || generation <= below);
+            is_added = true;
+        }
     }
+
+    /* The last name tells the merge how far the overlay is known. As one that is gone, it shows only what lies beneath. */
+    if (*ret_more && !is_added)
+        scan.rv = add_name(names, last, last, true);
+
     view_record_close(&record);
     return replica_scan_end(&scan);
 }
@@ -293,30 +321,50 @@ static int overlay_place(struct page *page, char text[REPLICA_PATH_MAX + 1], str
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_TOOBIG ? 0 : rv;
 }
 
+/* To find that the snapshot lacks a directory, the map searches all subdirectories that this has or had in any state. The walk
+ * of a tree that is newer than the snapshot would repeat that at each level. */
+static int list_snapshot(struct page *page, struct map_place *place, size_t max, size_t looks, size_t *reads,
+                         bool *ret_more, map_list_fn visit, void *context)
+{
+    struct replica_view *view = page->view;
+    const struct replica_map map = view_has_overlay(view) ? view_below_map(view) : view_map(view);
+
+    if (view->absent.any && view_lookup_known_prefix(&view->absent, page->dir) == view->absent.size)
+        return REPLICA_E_NOTFOUND;
+
+    const size_t shown = page->shown;
+    const int rv = map_show_list_keyed(&map, page->dir, place, view->info.options.snapshot, max, looks, reads,
+                                       ret_more, visit, context);
+
+    /* A visitor may return the same code. */
+    if (rv == REPLICA_E_NOTFOUND && page->shown == shown)
+        view_lookup_remember(&view->absent, page->dir);
+    return rv;
+}
+
 /* Names that lie beneath the overlay: the snapshot's; in a directory that was moved whole those that it
  * had. */
-static int list_beneath(struct page *page, struct map_place *place, size_t max, size_t *reads, bool *ret_more,
-                        map_list_fn visit, void *context)
+static int list_beneath(struct page *page, struct map_place *place, size_t max, size_t looks, size_t *reads,
+                        bool *ret_more, map_list_fn visit, void *context)
 {
-    struct replica_map map = view_below_map(page->view);
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path origin;
     struct replica_view *past;
     int rv;
     if (page->graft == NULL) {
-        rv = map_show_list_keyed(&map, page->dir, place, page->view->info.options.snapshot, max, page->looks,
-                                 reads, ret_more, visit, context);
+        rv = list_snapshot(page, place, max, looks, reads, ret_more, visit, context);
     } else if (view_graft_moves(page->graft)) {
         rv = view_graft_past(page->view, page->graft, &past);
         if (rv == 0 && view_graft_origin(page->graft, page->dir, text, &origin) == 0)
-            rv = view_list_page(past, origin, place, max, page->looks, reads, ret_more, visit, context);
+            rv = view_list_page(past, origin, place, max, looks, reads, ret_more, visit, context);
     } else {
         rv = REPLICA_E_NOTFOUND;
     }
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
 }
 
-static int list_merged(struct page *page, size_t *reads, bool *ret_more)
+/* Merges the next n names of both streams. Where the overlay has no more, it lists the rest of the page. */
+static int merge_next(struct page *page, size_t n, size_t *reads, bool *ret_more)
 {
     const uint64_t below = page->graft != NULL ? page->graft->generation - 1 : 0;
     struct streams streams = {.below_end = *page->place};
@@ -325,17 +373,39 @@ static int list_merged(struct page *page, size_t *reads, bool *ret_more)
     int rv = overlay_place(page, text, &after);
     if (rv != 0)
         return rv;
-    rv = overlay_names(page->view, page->dir, after, below, page->looks, &streams.above, &streams.above_more);
-    if (rv == 0 && streams.above.n == 0)
-        return list_beneath(page, page->place, page->max, reads, ret_more, take_beneath, page);
+
+    rv = overlay_names(page->view, page->dir, after, below, n, &streams.above, &streams.above_more);
+    if (rv == 0 && streams.above.n == 0) {
+        rv = list_beneath(page, page->place, page->max - page->shown, page->looks, reads, ret_more,
+                          take_beneath, page);
+        page->looks = 0;
+        return rv;
+    }
+
     if (rv == 0)
-        rv = list_beneath(page, &streams.below_end, page->looks, reads, &streams.below_more, take_name,
+        rv = list_beneath(page, &streams.below_end, n, n, reads, &streams.below_more, take_name,
                           &streams.below);
     if (rv == 0)
         rv = merge(page, &streams, ret_more);
+    page->looks -= n;
+
     *reads += 3 * (streams.below.n + streams.above.n);
     free(streams.below.items);
     free(streams.above.items);
+    return rv;
+}
+
+/* Both streams are read ahead of the visitor, which may stop at any name: a walk does so at each subdirectory. So the merge
+ * begins with few names, and reads ahead no more than it has passed. */
+static int list_merged(struct page *page, size_t *reads, bool *ret_more)
+{
+    size_t n = MERGED_FIRST;
+    int rv;
+
+    do {
+        rv = merge_next(page, replica_min(n, page->looks), reads, ret_more);
+        n *= 2;
+    } while (rv == 0 && *ret_more && page->shown < page->max && page->looks > 0);
     return rv;
 }
 
@@ -350,14 +420,12 @@ int view_list_page(struct replica_view *view, struct replica_path dir, struct ma
                         .looks = looks,
                         .visit = visit,
                         .context = context};
-    struct replica_map map = view_map(view);
     int rv;
     assert(looks > 0); /* else it says for ever that there is more */
     *ret_more = false;
     if (view_has_overlay(view))
         return list_merged(&page, reads, ret_more);
-    rv = map_show_list_keyed(&map, dir, place, view->info.options.snapshot, max, looks, reads, ret_more,
-                             take_shown, &page);
+    rv = list_snapshot(&page, place, max, looks, reads, ret_more, take_shown, &page);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* a sub-path that does not exist yet */
 }
 
@@ -373,20 +441,20 @@ static int count_shown(void *context, struct replica_path key, struct replica_pa
                        const struct replica_version *version)
 {
     struct counted *counted = context;
-    struct replica_version timed = *version;
+    struct replica_version shown = *version;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path full;
     (void)key;
 
-    if (version->entry.kind == REPLICA_KIND_DIRECTORY &&
-        replica_path_join(counted->dir, name, text, &full) == 0) {
-        const int rv = view_times_show(counted->view, full, &timed);
-        if (rv != 0)
-            return rv;
-    }
+    int rv = view_links_show(counted->view, &shown);
+    if (rv == 0 && version->entry.kind == REPLICA_KIND_DIRECTORY &&
+        replica_path_join(counted->dir, name, text, &full) == 0)
+        rv = view_times_show(counted->view, full, &shown);
+    if (rv != 0)
+        return rv;
 
     counted->n++;
-    return counted->visit(counted->context, name, &timed);
+    return counted->visit(counted->context, name, &shown);
 }
 
 int view_list_open(struct replica_view *view, struct replica_path dir, char ret_text[REPLICA_PATH_MAX + 1],

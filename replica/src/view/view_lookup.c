@@ -60,8 +60,7 @@ static int get_object(struct replica_view *view, const struct replica_target_nam
     return 0;
 }
 
-/* A name of an object is shown with the object's entry and the number of its names. Errors: NOTFOUND: it has
- * no entry. */
+/* A name of an object is shown with the object's entry. Errors: NOTFOUND: it has no entry. */
 static int show_object(struct replica_view *view, const struct replica_id *object,
                        struct replica_version *version)
 {
@@ -69,11 +68,8 @@ static int show_object(struct replica_view *view, const struct replica_id *objec
     struct replica_stamp stamp = version->stamp;
     uint64_t apply_seq = version->apply_seq;
     const uint64_t name_seq = version->entry.kind == REPLICA_KIND_LINK ? apply_seq : version->name_seq;
-    uint32_t links = 0;
     bool overlaid;
-    int rv = view_links_count(view, &name.object, &links);
-    if (rv == 0)
-        rv = get_object(view, &name, version, &overlaid);
+    const int rv = get_object(view, &name, version, &overlaid);
     if (rv != 0)
         return rv;
     if (!overlaid &&
@@ -83,7 +79,6 @@ static int show_object(struct replica_view *view, const struct replica_id *objec
     }
     version->object = name.object;
     version->name_seq = name_seq;
-    version->links = links;
     return 0;
 }
 
@@ -235,8 +230,9 @@ void view_lookup_remember(struct view_known *known, struct replica_path path)
 
 void view_lookup_forget_all(struct replica_view *view)
 {
-    view->parent.any = view->listed.any = view->fresh.any = false;
+    view->parent.any = view->listed.any = view->fresh.any = view->absent.any = false;
     view_limit_forget(view);
+    view_links_forget(view);
 }
 
 static void forget_below(struct view_known *known, struct replica_path full)
@@ -291,6 +287,8 @@ int replica_view_lookup(struct replica_view *view, struct replica_path path,
         rv = view_lookup_child(view, full, ret_version);
     if (rv == 0)
         rv = view_times_show(view, full, ret_version);
+    if (rv == 0)
+        rv = view_links_show(view, ret_version);
     if (rv == REPLICA_E_NOTFOUND &&
         path.size == 0) { /* a sub-path that does not exist yet is an empty directory */
         replica_version_close(ret_version);

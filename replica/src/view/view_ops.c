@@ -342,13 +342,26 @@ static int find_records(const struct replica_view *view, const struct view_ops *
     return replica_scan_end(&scan);
 }
 
+/* The view as it was at that generation, before the graft in hand. It is kept from one directory to the next, with what it
+ * has found out. */
+static int set_before(struct replica_view *view, struct view_ops *state, uint64_t generation)
+{
+    const struct replica_view *before = &state->before;
+
+    if (before->now != NULL && before->generations.newest == generation &&
+        before->generations.floor == state->graft->floor &&
+        before->info.options.snapshot == state->graft->snapshot)
+        return 0;
+    return view_graft_set_past(view, state->graft, generation, &state->before);
+}
+
 /* A directory that a graft decides: what was there? */
 static int begin_grafted(struct replica_view *view, struct view_ops *state)
 {
     struct map_place place = {.n = 0};
     struct map_key records;
     bool any = false, more = false;
-    int rv = view_graft_set_past(view, state->graft, view->frozen.low - 1, &state->before);
+    int rv = set_before(view, state, view->frozen.low - 1);
     map_key_start(&records, 'x', &view->info.options.id);
     map_key_append_path(&records, state->at, (struct replica_path){"", 0});
     if (rv == 0)
@@ -436,8 +449,7 @@ static int add_records(struct adding *adding, size_t max)
     else if (rv == 0)
         adding->state->part = adding->state->passes ? PART_PASSED : PART_NEXT;
     if (rv == 0 && adding->state->passes)
-        rv = view_graft_set_past(view, adding->state->graft, adding->state->graft->before,
-                                 &adding->state->before);
+        rv = set_before(view, adding->state, adding->state->graft->before);
     adding->added++;
     return rv == REPLICA_E_AGAIN ? 0 : rv;
 }

@@ -20,6 +20,7 @@ struct replica_view_picture {
     /* What the view has found out about the directory of its last edit, where the next lookup is likely to be. */
     struct view_known parent, fresh;
     enum view_freshness freshness;
+    struct view_link_counts link_counts;
     size_t own_n; /* its commits that no snapshot covers, as they are held in memory */
     struct view_commit own[];
 };
@@ -69,6 +70,7 @@ int replica_view_picture_new(const struct replica_view *view, struct replica_vie
     copy_known(&picture->parent, &view->parent);
     copy_known(&picture->fresh, &view->fresh);
     picture->freshness = view->freshness;
+    picture->link_counts = view_link_counts_share(&view->link_counts);
     return take_snapshots(view->views, picture, ret_picture);
 }
 
@@ -90,6 +92,7 @@ void replica_view_picture_advance(struct replica_view_picture *picture, uint64_t
     view_own_cover(picture->own, &picture->own_n, &picture->floor, covers, context);
     picture->snapshot = snapshot;
     picture->parent.any = picture->fresh.any = false;
+    view_link_counts_close(&picture->link_counts);
 }
 
 void replica_view_picture_destroy(struct replica_view_picture **picture)
@@ -101,6 +104,7 @@ void replica_view_picture_destroy(struct replica_view_picture **picture)
         replica_kv_destroy(&gone->log);
     if (gone->map != NULL)
         replica_kv_destroy(&gone->map);
+    view_link_counts_close(&gone->link_counts);
     free(gone);
     *picture = NULL;
 }
@@ -170,14 +174,17 @@ int replica_view_reader_new(const struct replica_view_picture *picture, struct r
         free(reader);
         return rv;
     }
+    reader->view.link_counts = view_link_counts_share(&picture->link_counts);
     *ret_reader = &reader->view;
     return 0;
 }
 
 void replica_view_reader_destroy(struct replica_view **reader)
 {
-    if (*reader != NULL)
-        view_graft_record_free(*reader);
+    if (*reader == NULL)
+        return;
+    view_graft_record_free(*reader);
+    view_link_counts_close(&(*reader)->link_counts);
     free(*reader); /* the first member of its struct; a listing leaves no scan behind */
     *reader = NULL;
 }

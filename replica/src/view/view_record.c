@@ -125,16 +125,18 @@ void view_record_key(const struct replica_view *view, const struct replica_targe
 
 struct replica_map view_volume_map(const struct replica_view *view)
 {
-    return (struct replica_map){.kv = &view->views->tags.kv, .volume = view->info.options.volume};
+    return (struct replica_map){
+        .kv = &view->views->tags.kv, .volume = view->info.options.volume, .omits_link_counts = true};
 }
 
 struct replica_map view_map(const struct replica_view *view)
 {
     struct replica_map map = view_volume_map(view);
     if (replica_view_is_partial(&view->info.options))
-        return replica_partial_kv_map((struct replica_partial_kv *)&view->partial, view->views->log,
-                                      &view->info.options.partial, &map.volume);
-    if (view->layer.kv.ops != NULL)
+        map.kv = replica_partial_kv_map((struct replica_partial_kv *)&view->partial, view->views->log,
+                                        &view->info.options.partial, &map.volume)
+                     .kv;
+    else if (view->layer.kv.ops != NULL)
         map.kv = (struct replica_kv *)&view->layer.kv; /* Reads do not change it. */
     return map;
 }
@@ -343,21 +345,34 @@ int view_record_set_base(struct replica_view *view, const struct replica_target_
     return 0;
 }
 
-/* beneath: what the overlay has there, if found is 0. */
+/* The object that such an entry is a name of, or zero. */
+static struct replica_id object_of(bool tombstone, const struct replica_entry *entry)
+{
+    if (tombstone || entry->kind != REPLICA_KIND_LINK)
+        return (struct replica_id){{0}};
+    return entry->object;
+}
+
+/* beneath: what the overlay has there, if found is 0. *unlinked gets the object that loses this name, if there is one. */
 static int find_base(struct replica_view *view, const struct replica_target_name *name, uint64_t generation,
-                     int found, const struct view_record *beneath, struct view_record *record)
+                     int found, const struct view_record *beneath, struct view_record *record,
+                     struct replica_id *unlinked)
 {
     struct replica_map map = view_map(view);
     struct replica_version version;
     int rv;
-    if (found == 0)
+    if (found == 0) {
+        *unlinked = object_of(beneath->tombstone, &beneath->entry);
         return view_record_set_base(view, name, generation, beneath, record);
+    }
     if (found != REPLICA_E_NOTFOUND)
         return found;
     replica_version_init(&version);
     rv = name->target == REPLICA_TARGET_PATH && view_lookup_is_fresh(view, name->path)
              ? REPLICA_E_NOTFOUND
              : replica_map_get(&map, name, view->info.options.snapshot, &version);
+    if (rv == 0)
+        *unlinked = object_of(version.tombstone, &version.entry);
     if (rv == 0 && !version.tombstone)
         record->base = version.stamp;
     else if (!record->tombstone && record->entry.kind == REPLICA_KIND_DIRECTORY)
@@ -409,7 +424,7 @@ static size_t write_record(const struct replica_view *view, const struct map_key
     struct map_key key = *overlay;
     map_key_append_inverted(&key, record->generation);
     const size_t size = REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, record);
-    view_index(view, overlay, record->generation, &record->entry, true, log);
+    view_index_counted(view, overlay, record->generation, &record->entry, true, log);
     return size + 2 * key.size;
 }
 
@@ -419,6 +434,7 @@ int view_record_write(const struct replica_view *view, const struct replica_targ
     struct map_key overlay;
     assert(record->generation >= view->generations.dirty_low);
     view_record_key(view, name, &overlay);
+    view_links_forget(view);
     (void)write_record(view, &overlay, record, log);
     return log->failed ? REPLICA_E_NOMEM : 0;
 }
@@ -565,6 +581,21 @@ static void set_intent(struct replica_view *view, const struct record_change *ch
     view_intent_set(view, &intended, record);
 }
 
+/* A staged record is not shown yet. The end of its move forgets all counts. */
+static void count_links(struct replica_view *view, const struct replica_id *unlinked,
+                        const struct view_record *record)
+{
+    const struct replica_id linked = object_of(record->tombstone, &record->entry);
+
+    if (record->generation == view->generations.stage || replica_id_equal(&linked, unlinked))
+        return;
+
+    if (!replica_id_is_zero(unlinked))
+        view_link_counts_adjust(&view->link_counts, unlinked, -1);
+    if (!replica_id_is_zero(&linked))
+        view_link_counts_adjust(&view->link_counts, &linked, 1);
+}
+
 static int put_record(struct replica_view *view, uint64_t generation, const struct record_change *change,
                       struct replica_kv_batch *log, bool *ret_added, size_t *ret_size)
 {
@@ -573,6 +604,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     struct view_record beneath = {0};
     struct view_origin_copy origin;
     struct view_trace_copy trace;
+    struct replica_id unlinked = {{0}};
     struct map_key overlay;
     assert(view->now == NULL); /* the past is for reading */
     assert(!view->closing);    /* nobody would forget it */
@@ -588,12 +620,12 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (rv == 0)
         rv = set_trace(view, change, found == 0 ? &beneath : NULL, &trace, &record);
     if (rv == 0)
-        rv = find_base(view, change->name, generation, found, &beneath, &record);
+        rv = find_base(view, change->name, generation, found, &beneath, &record, &unlinked);
     if (origin.origin.path.size > 0 || record.base_generation > 0 || !replica_stamp_is_zero(&record.base))
         record.origin = origin.origin; /* Without a base, a file is new anyway. */
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;
     if (rv == 0 && !*ret_added) /* what this generation already says about the target goes: its indexes too */
-        view_index(view, &overlay, generation, &beneath.entry, false, log);
+        view_index_counted(view, &overlay, generation, &beneath.entry, false, log);
     if (rv == 0)
         view_removals_note(view, event_of(change), change->name, found == 0 ? &beneath : NULL, &record, log);
     const bool existed = found == 0 ? !beneath.tombstone : !replica_stamp_is_zero(&record.base);
@@ -609,6 +641,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (change->name->target == REPLICA_TARGET_PATH)
         view_limit_note(view, change->name->path, !change->tombstone - existed,
                         generation != view->generations.stage);
+    count_links(view, &unlinked, &record);
     *ret_size = write_record(view, &overlay, &record, log);
 
     const struct view_times_change timed = {change->name, &record, change->source,

@@ -78,7 +78,7 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
     view_record_init(&record);
     rv = view_record_indexed(view, &overlay, generation, &record);
     if (rv == 0) {
-        view_index(view, &overlay, generation, &record.entry, false, log);
+        view_index_counted(view, &overlay, generation, &record.entry, false, log);
         record.entry.blob = *blob;
         record.entry.size = size;
         if (mtime_ns != NULL)
@@ -86,7 +86,7 @@ static int settle_record(struct replica_view *view, const uint8_t *target, size_
         if (written_ms > record.trace.intent.written_ms)
             record.trace.intent.written_ms = written_ms;
         REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, &record);
-        view_index(view, &overlay, generation, &record.entry, true, log);
+        view_index_counted(view, &overlay, generation, &record.entry, true, log);
     }
     view_record_close(&record);
     return rv;

@@ -94,6 +94,20 @@ int map_key_parse_target(const uint8_t *bytes, size_t n, char ret_text[REPLICA_P
     return 0;
 }
 
+#define OLDER_MAX 8 /* steps of a cursor, which cost about as much as a seek */
+
+void map_key_pass_older(struct replica_scan *scan, size_t *older_n)
+{
+    struct map_key next;
+
+    if (++*older_n < OLDER_MAX || scan->key_n > sizeof next.bytes)
+        return;
+
+    map_key_set(&next, scan->key, scan->key_n - MAP_VERSION_SIZE);
+    map_key_append(&next, "\x01", 1); /* Versions go on with 00. */
+    replica_scan_seek(scan, next.bytes, next.size);
+}
+
 bool map_newest_is(struct map_newest *newest, const uint8_t *key, size_t n, uint64_t seq)
 {
     const size_t about = n - 8; /* bytes before the place */

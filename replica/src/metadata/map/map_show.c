@@ -53,20 +53,21 @@ int map_show_each_link(const struct replica_map *map, const struct replica_id *o
     return replica_scan_end(&scan);
 }
 
-static int count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
-                       uint32_t *links)
+int map_show_count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                         uint32_t *ret_n)
 {
     struct map_newest newest = {.found = {.size = 0}};
     struct map_key prefix;
     map_key_start(&prefix, 'n', &map->volume);
     map_key_append(&prefix, object->bytes, sizeof object->bytes);
     struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE);
-    while (*links < MAP_LINKS_MAX && map_newest_next(&newest, &scan, seq)) {
+    *ret_n = 0;
+    while (*ret_n < MAP_LINKS_MAX && map_newest_next(&newest, &scan, seq)) {
         if (scan.value_n == 8) { /* A partial layer has the number, and perhaps not all names. */
-            *links = (uint32_t)replica_u64_decode(scan.value);
+            *ret_n = (uint32_t)replica_u64_decode(scan.value);
             break;
         }
-        *links += scan.value_n == 1 && scan.value[0] == 1;
+        *ret_n += scan.value_n == 1 && scan.value[0] == 1;
     }
     return replica_scan_end(&scan);
 }
@@ -94,8 +95,8 @@ static int show_link(const struct replica_map *map, struct replica_kv_cursor *cu
     struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = version->entry.object};
     struct replica_stamp stamp = version->stamp;
     const uint64_t name_seq = version->apply_seq;
-    uint32_t links = 0;
-    int rv = count_links(map, &name.object, seq, &links);
+    uint32_t links = 1;
+    int rv = map->omits_link_counts ? 0 : map_show_count_links(map, &name.object, seq, &links);
     if (rv == 0)
         rv = map_get_at(map, cursor, &name, seq, version);
     if (rv == 0 && version->entry.kind == 0)
@@ -424,7 +425,7 @@ static int list_names(struct listing *listing, struct replica_path after, bool *
 {
     struct map_key key;
     char last[REPLICA_NAME_MAX + 1];
-    size_t prefix, last_n = SIZE_MAX;
+    size_t prefix, last_n = SIZE_MAX, older_n = 0;
     map_key_start(&key, 'e', &listing->map->volume);
     map_key_append_path(&key, listing->dir, (struct replica_path){"", 0});
     prefix = key.size;
@@ -436,8 +437,13 @@ static int list_names(struct listing *listing, struct replica_path after, bool *
     struct replica_scan scan = MAP_SCAN_FROM(listing->map->kv, key, prefix, MAP_VERSION_SIZE);
     while (!listing->more && replica_scan_next(&scan)) {
         const size_t n = scan.rest_n - MAP_VERSION_SIZE;
-        if (n == 0 || n > REPLICA_NAME_MAX || (n == last_n && memcmp(scan.rest, last, n) == 0))
+        if (n == 0 || n > REPLICA_NAME_MAX)
             continue;
+        if (n == last_n && memcmp(scan.rest, last, n) == 0) {
+            map_key_pass_older(&scan, &older_n);
+            continue;
+        }
+        older_n = 0;
         memcpy(last, scan.rest, n);
         last_n = n;
         scan.rv = list_implied(listing, (struct replica_path){last, n});

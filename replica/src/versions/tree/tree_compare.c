@@ -149,6 +149,8 @@ void replica_tree_compare_destroy(struct replica_tree_compare **compare)
         for (size_t i = 0; i < gone->levels_n; i++)
             tree_page_close(&gone->levels[i].pages[side]);
         tree_page_close(&gone->found[side]);
+        if (gone->sides[side].snapshot != NULL)
+            view_link_counts_close(&gone->sides[side].snapshot->link_counts);
         free(gone->sides[side].snapshot);
     }
     free(gone->levels);

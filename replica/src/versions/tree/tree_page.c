@@ -137,10 +137,19 @@ static int add_shown(void *context, struct replica_path key, struct replica_path
     item->kind = version->entry.kind;
     item->stamp = version->stamp;
     item->object = version->object;
-    item->links = version->links;
     item->is_derived =
         item->kind == REPLICA_KIND_DIRECTORY || item->alias_n > 0 || !replica_id_is_zero(&item->object);
     return page->bytes.failed ? REPLICA_E_NOMEM : 0;
+}
+
+/* The listing does not count links. */
+static int count_links(struct tree_page *page, struct tree_side *side)
+{
+    int rv = 0;
+    for (size_t i = 0; i < page->n && rv == 0; i++)
+        if (!replica_id_is_zero(&page->items[i].object))
+            rv = view_links_count(side->view, &page->items[i].object, &page->items[i].links);
+    return rv;
 }
 
 static int list(struct tree_page *page, struct tree_side *side, struct replica_path dir, size_t *ret_skipped)
@@ -150,7 +159,7 @@ static int list(struct tree_page *page, struct tree_side *side, struct replica_p
                             add_shown, page);
     page->needs_listing = !page->place.passed;
     *ret_skipped = page->has_more ? LISTED_MAX - page->n : 0;
-    return rv;
+    return rv != 0 ? rv : count_links(page, side);
 }
 
 /* Unlike replica_view_lookup, this finds reserved paths, and does not show a missing root as an empty directory. */
@@ -181,6 +190,8 @@ int tree_page_look_up(struct tree_page *page, struct tree_side *side, struct rep
     replica_path_split(full, &parent, &name);
     if (rv == 0)
         rv = add_shown(page, name, name, &version);
+    if (rv == 0)
+        rv = count_links(page, side);
     if (rv == 0)
         page->items[0].is_derived = true; /* It may be an alias. */
     replica_version_close(&version);

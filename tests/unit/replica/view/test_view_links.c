@@ -2,6 +2,8 @@
 #include "trials.h"
 #include "view_fixture.h"
 
+#include "replica/view_reader.h"
+
 /* d/a is a link object's: it has, or (once) had, a second name. Both views see it. */
 static void make_linked(struct fixture *fixture, struct replica_view *const views[2], bool once)
 {
@@ -299,12 +301,110 @@ static void a_temporary_name_is_nobody_elses(void **state)
     }
 }
 
+/* Views remember how many names a file has (view_link_counts.h). */
+
+#define NAMES_MAX 12 /* in each of two directories */
+
+struct listed_links {
+    struct replica_id objects[2 * NAMES_MAX];
+    uint32_t links[2 * NAMES_MAX];
+    size_t n;
+};
+
+static int note_links(void *context, struct replica_path name, const struct replica_version *version)
+{
+    struct listed_links *listed = context;
+    (void)name;
+
+    listed->objects[listed->n] = version->object;
+    listed->links[listed->n++] = version->links;
+    return 0;
+}
+
+static void expect_links_as_listed(struct replica_view *view)
+{
+    struct listed_links listed = {.n = 0};
+    bool has_more;
+
+    for (const char *dir = "def"; *dir != '\0'; dir++) {
+        const int rv = replica_view_list(view, (struct replica_path){dir, 1}, support_path(""), 100,
+                                         &(size_t){0}, &has_more, note_links, &listed);
+        assert_true(rv == 0 || rv == REPLICA_E_NOTFOUND);
+    }
+
+    for (size_t i = 0; i < listed.n; i++) {
+        uint32_t n = 0;
+        for (size_t k = 0; k < listed.n; k++)
+            n += replica_id_equal(&listed.objects[i], &listed.objects[k]);
+        assert_int_equal(listed.links[i], replica_id_is_zero(&listed.objects[i]) ? 1 : n);
+    }
+}
+
+/* Two of the directories d, e and f exist, so many changes fail. */
+static void change_links(struct fixture *fixture, struct replica_view *view, struct support_random *random)
+{
+    char paths[2][16];
+    for (size_t i = 0; i < 2; i++)
+        snprintf(paths[i], sizeof paths[i], "%c/%d", "def"[support_random_below(random, 3)],
+                 (int)support_random_below(random, NAMES_MAX));
+    const char from[] = {paths[0][0], '\0'}, to[] = {paths[1][0], '\0'};
+    const uint64_t draw = support_random_below(random, 40);
+
+    if (draw < 24)
+        (void)link_at(fixture, view, paths[0], paths[1]);
+    else if (draw < 27)
+        (void)put(fixture, view, paths[0], "new");
+    else if (draw < 29)
+        (void)write_at(fixture, view, paths[0], "changed");
+    else if (draw < 32)
+        (void)remove_at(fixture, view, paths[0]);
+    else if (draw < 35)
+        (void)rename_at(fixture, view, paths[0], paths[1]);
+    else if (draw < 37 && strcmp(shown(view, to), "-") == 0)
+        (void)rename_by(fixture, view, from, to, draw == 35 ? 0 /* whole */ : 2);
+    else if (draw == 37)
+        reload(fixture, view);
+    else if (freeze(fixture, view) == 0)
+        publish(fixture, view);
+}
+
+static void the_number_of_links_is_that_of_the_names_in_views_and_old_pictures(void **state)
+{
+    struct fixture *fixture = *state;
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+    struct replica_view_picture *pictures[3] = {NULL};
+    struct support_random random = {1};
+
+    assert_int_equal(mkdir_at(fixture, view, "d"), 0);
+    assert_int_equal(mkdir_at(fixture, view, "e"), 0);
+    for (size_t step = 0; step < 1500; step++) {
+        struct replica_view_picture **picture = &pictures[support_random_below(&random, 3)];
+        struct replica_view *reader;
+
+        change_links(fixture, view, &random);
+        if (support_random_below(&random, 2) == 0)
+            expect_links_as_listed(view);
+
+        if (*picture == NULL || support_random_below(&random, 2) == 0) {
+            replica_view_picture_destroy(picture);
+            assert_int_equal(replica_view_picture_new(view, picture), 0);
+        }
+        assert_int_equal(replica_view_reader_new(*picture, &reader), 0);
+        expect_links_as_listed(reader);
+        replica_view_reader_destroy(&reader);
+    }
+
+    for (size_t i = 0; i < 3; i++)
+        replica_view_picture_destroy(&pictures[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_new_name_outlives_the_removal_of_the_old_ones),
         cmocka_unit_test(two_writers_lose_no_name),
         TEST(a_put_replaces_one_name),
+        TEST(the_number_of_links_is_that_of_the_names_in_views_and_old_pictures),
         cmocka_unit_test(a_temporary_name_is_nobody_elses),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

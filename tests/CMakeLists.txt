@@ -73,6 +73,8 @@ target_link_options(test_contents_backlog PRIVATE LINKER:--wrap=replica_file_rea
 target_link_options(test_contents_draft_small PRIVATE LINKER:--wrap=sync_file_range LINKER:--wrap=renameat)
 target_link_options(test_contents_writeback PRIVATE LINKER:--wrap=replica_file_read_all LINKER:--wrap=fsync
                     LINKER:--wrap=sync_file_range)
+target_link_options(test_growth PRIVATE LINKER:--wrap=replica_kv_get LINKER:--wrap=replica_kv_cursor_seek LINKER:--wrap=replica_kv_cursor_next
+                    LINKER:--wrap=leveldb_open LINKER:--wrap=clock_gettime)
 target_link_options(test_kv_gaps PRIVATE LINKER:--wrap=clock_gettime)
 target_link_options(test_node_store_fails PRIVATE LINKER:--wrap=replica_kv_write LINKER:--wrap=gossip_peer_step)
 target_link_options(test_contents_write PRIVATE LINKER:--wrap=process_vm_readv)

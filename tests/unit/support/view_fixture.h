@@ -24,13 +24,14 @@ struct fixture {
     bool restarts; /* between a commit's stamp and its outcome: views are other ones then */
 };
 
-static inline int setup(void **state)
+/* Both kvs are taken. */
+static inline struct fixture *fixture_new(struct replica_kv *log, struct replica_kv *map)
 {
     struct fixture *fixture = calloc(1, sizeof *fixture);
     struct replica_volume_options options;
     assert_non_null(fixture);
-    assert_int_equal(replica_kv_memory_new(&fixture->log_kv), 0);
-    assert_int_equal(replica_kv_memory_new(&fixture->map_kv), 0);
+    fixture->log_kv = log;
+    fixture->map_kv = map;
     assert_int_equal(memory_contents_new(&fixture->contents), 0);
     options = (struct replica_volume_options){
         .log = support_transaction(&fixture->log_transaction, fixture->log_kv, &fixture->log),
@@ -42,7 +43,15 @@ static inline int setup(void **state)
     assert_int_equal(replica_view_table_new(fixture->log_kv, fixture->map_kv, &fixture->views), 0);
     replica_kv_batch_init(&fixture->log);
     replica_kv_batch_init(&fixture->map);
-    *state = fixture;
+    return fixture;
+}
+
+static inline int setup(void **state)
+{
+    struct replica_kv *log, *map;
+    assert_int_equal(replica_kv_memory_new(&log), 0);
+    assert_int_equal(replica_kv_memory_new(&map), 0);
+    *state = fixture_new(log, map);
     return 0;
 }
 
@@ -251,9 +260,13 @@ static inline void build_delta(struct fixture *fixture, struct replica_view *vie
     delta->deps = info->options.vector;
     assert_int_equal(replica_vector_join(&delta->deps, &info->own), 0);
     delta->node = support_id(1, 1);
+    if (ops->size > REPLICA_DELTA_INLINE_MAX) {
+        assert_int_equal(
+            replica_contents_ingest(fixture->contents, ops->data, ops->size, &delta->ops_content), 0);
+        return;
+    }
     delta->ops = ops->data == NULL ? (const uint8_t *)"" : ops->data;
     delta->ops_size = ops->size;
-    (void)fixture;
 }
 
 static inline void apply_volume(struct fixture *fixture)

@@ -89,18 +89,33 @@ static int examine_file(const struct replica_map *map, const struct replica_vers
     return rv;
 }
 
-/* Adds the usage of a directory that is shown although it is not live. A file of that name is shown beside it. */
-static int examine_below(const struct replica_map *map, struct replica_path path, uint64_t seq, size_t *reads,
-                         struct standing *standing)
+static bool is_bare(const struct map_usage_bare *bare, struct replica_path path, uint64_t seq)
+{
+    const struct replica_path known = {(const char *)bare->path.bytes, bare->path.size};
+    return bare->seq == seq && known.size > 0 && replica_path_is_below(path, known);
+}
+
+/* Adds the usage of a directory that is shown although it is not live. A file of that name is shown beside it. bare may be NULL. */
+static int examine_below(const struct replica_map *map, struct replica_path path, uint64_t seq,
+                         struct map_usage_bare *bare, size_t *reads, struct standing *standing)
 {
     struct replica_buffer position = {0};
     size_t left = SIZE_MAX;
     bool has_below = false;
 
+    if (bare != NULL && is_bare(bare, path, seq))
+        return 0;
+
     const int rv = map_below_search(map, path, seq, &position, &left, &has_below);
     *reads += 2 * (1 + (SIZE_MAX - left));
     if (rv == 0 && has_below)
         standing->shown_usage += REPLICA_QUOTA_ENTRY_MIN;
+
+    /* The search of a path without subdirectories is cheap, so that path does not replace a useful one. */
+    if (rv == 0 && !has_below && bare != NULL && left < SIZE_MAX) {
+        bare->seq = seq;
+        map_key_set(&bare->path, path.text, path.size);
+    }
 
     replica_buffer_close(&position);
     return rv;
@@ -117,8 +132,8 @@ static struct standing begin_standing(const struct replica_target_name *name,
 }
 
 static int examine(const struct replica_map *map, const struct replica_target_name *name,
-                   const struct replica_version *version, uint64_t seq, size_t *reads,
-                   struct standing *ret_standing)
+                   const struct replica_version *version, uint64_t seq, struct map_usage_bare *bare,
+                   size_t *reads, struct standing *ret_standing)
 {
     *ret_standing = begin_standing(name, version);
 
@@ -135,20 +150,20 @@ static int examine(const struct replica_map *map, const struct replica_target_na
     const int rv = examine_file(map, version, seq, reads, ret_standing);
     if (rv != 0)
         return rv;
-    return examine_below(map, name->path, seq, reads, ret_standing);
+    return examine_below(map, name->path, seq, bare, reads, ret_standing);
 }
 
 static int examine_at(const struct replica_map *map, const struct replica_target_name *name, uint64_t seq,
-                      size_t *reads, struct standing *ret_standing)
+                      struct map_usage_bare *bare, size_t *reads, struct standing *ret_standing)
 {
     struct replica_version version = {0};
 
     int rv = replica_map_get(map, name, seq, &version);
     *reads += 1;
     if (rv == 0)
-        rv = examine(map, name, &version, seq, reads, ret_standing);
+        rv = examine(map, name, &version, seq, bare, reads, ret_standing);
     else if (rv == REPLICA_E_NOTFOUND)
-        rv = examine(map, name, NULL, seq, reads, ret_standing);
+        rv = examine(map, name, NULL, seq, bare, reads, ret_standing);
 
     replica_version_close(&version);
     return rv;
@@ -159,7 +174,7 @@ int replica_quota_of_target(const struct replica_map *map, const struct replica_
 {
     struct standing standing;
 
-    const int rv = examine_at(map, name, apply_seq, reads, &standing);
+    const int rv = examine_at(map, name, apply_seq, NULL, reads, &standing);
     if (rv == 0)
         *ret_usage = standing.shown_usage;
     return rv;
@@ -243,7 +258,7 @@ static int add_parents(struct map_usage_sum *sum, const struct replica_map *map,
         if (rv == 0 || rv == REPLICA_E_NOTFOUND)
             rv = add_target(&sum->parents, &parent);
         if (rv == 0 && !is_exempt(&parent))
-            rv = examine_below(map, parent.path, seq, reads, &standing);
+            rv = examine_below(map, parent.path, seq, NULL, reads, &standing);
         sum->usage += standing.shown_usage;
     }
 
@@ -262,7 +277,7 @@ int map_usage_sum_add(struct map_usage_sum *sum, const struct replica_map *map,
         return 0;
 
     if (name->target == REPLICA_TARGET_OBJECT) {
-        rv = examine(map, name, version, seq, reads, &standing);
+        rv = examine(map, name, version, seq, NULL, reads, &standing);
         sum->usage += standing.shown_usage;
         return rv;
     }
@@ -339,9 +354,9 @@ static int review_target(struct map_usage_review *review, const struct replica_m
 {
     struct standing before, after;
 
-    int rv = examine_at(map, name, seq - 1, reads, &before);
+    int rv = examine_at(map, name, seq - 1, &review->bare_before, reads, &before);
     if (rv == 0)
-        rv = examine_at(map, name, seq, reads, &after);
+        rv = examine_at(map, name, seq, &review->bare_after, reads, &after);
     if (rv != 0)
         return rv;
 

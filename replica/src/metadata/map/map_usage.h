@@ -35,9 +35,16 @@ int map_usage_sum_add(struct map_usage_sum *sum, const struct replica_map *map,
                       const struct replica_target_name *name, const struct replica_version *version,
                       uint64_t seq, size_t *reads);
 
+/* A path below which nothing lives in one state. Its subdirectories then need no search of their own. */
+struct map_usage_bare {
+    uint64_t seq;
+    struct map_key path; /* of size 0: none is known */
+};
+
 /* Zero it at first. It holds at most the objects and directories of one op list, and their parents. */
 struct map_usage_review {
     struct map_usage_targets targets;
+    struct map_usage_bare bare_before, bare_after;
     bool skips_directories; /* Set by a caller that does not need the usage. */
     bool has_nameless;      /* A live object has no name after the commit. */
     bool needs_count;       /* The commit concerns links that are not shown. Only a new sum is right. */

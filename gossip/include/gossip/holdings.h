@@ -4,7 +4,9 @@
  * with that byte. The store goes on changing meanwhile, so the figures are exact only on a quiet node.
  *
  * A scan for all volumes does not ask for the views of other nodes, so what these show counts as history. Data that several volumes
- * reference counts for one of them, and for a deleted one only if no other has it. */
+ * reference counts for one of them, and for a deleted one only if no other has it.
+ *
+ * A voter can then scan the volumes' buckets in the same way. That reads their catalogs, and makes no request. */
 #ifndef GOSSIP_HOLDINGS_H
 #define GOSSIP_HOLDINGS_H
 
@@ -38,11 +40,13 @@ struct gossip_holding {
 struct gossip_holdings_volume {
     struct replica_id id;
     uint64_t bytes[GOSSIP_HOLDING_REASONS];
+    uint64_t overhead; /* of a bucket: the indexes of its objects */
 };
 
 struct gossip_holdings_report {
     uint64_t bytes[GOSSIP_HOLDING_REASONS];
     uint64_t total;                       /* their sum */
+    uint64_t overhead;                    /* as for a volume */
     const struct gossip_holding *holders; /* borrowed; in no order, and some may have no bytes */
     size_t holders_n;
     const struct gossip_holdings_volume *volumes; /* borrowed; only in a scan for all volumes */
@@ -59,6 +63,8 @@ void gossip_holdings_destroy(struct gossip_holdings **holdings);
 /* Makes about GOSSIP_STEP_READS_MAX reads. Returns 0 at the end. Errors: AGAIN (call again), BUSY (call again in a few
  * milliseconds: other nodes are being asked for their views), CORRUPT, IO, NOMEM. */
 int gossip_holdings_continue(struct gossip_holdings *holdings);
+/* After the end of the scan: forgets its figures, and turns it to the buckets of the volumes that this node votes for. */
+void gossip_holdings_turn_to_buckets(struct gossip_holdings *holdings);
 /* Counts bytes that lie outside the store's totals. */
 void gossip_holdings_add(struct gossip_holdings *holdings, const struct gossip_holding *holding);
 /* What has been counted so far. */

@@ -4,7 +4,11 @@
  *   VIEWING   walks the volume's old versions, and notes the contents that one of these views shows
  *   LEASES    notes the contents of open files
  *   COUNTING  visits each page of each content in the store
- *   FETCHES   counts the large contents that are arriving, with the space that is reserved for them */
+ *   FETCHES   counts the large contents that are arriving, with the space that is reserved for them
+ *
+ * After a turn to the buckets, there is one more:
+ *
+ *   BUCKETS   walks the catalog of each volume, and finds the reasons as COUNTING does */
 #include "retention/holdings.h"
 
 #include "replica/array.h"
@@ -14,12 +18,13 @@
 #include "replica/tag.h"
 #include "transfer/swarm_fetches.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* Each set takes at most about 70 MB. Beyond that, old versions count as history, and a shared chunk counts for the
- * content in whose file it lies. */
+ * content in whose file it lies, or in a bucket for each of its contents. */
 #define VIEWED_MAX (1u << 19)
 #define SHARED_MAX (1u << 20)
 
@@ -64,6 +69,7 @@ struct gossip_holdings {
         HOLDINGS_LEASES,
         HOLDINGS_COUNTING,
         HOLDINGS_FETCHES,
+        HOLDINGS_BUCKETS,
         HOLDINGS_DONE
     } stage;
     bool has_failed; /* for lack of memory */
@@ -78,7 +84,11 @@ struct gossip_holdings {
     struct account account;
     struct replica_sharing sharing;
 
-    uint64_t bytes[GOSSIP_HOLDING_REASONS];
+    struct holdings_bucket walk;
+    size_t walked_n;       /* volumes whose turn is over */
+    uint64_t walked_bytes; /* that have a reason in those */
+
+    uint64_t bytes[GOSSIP_HOLDING_REASONS], overhead;
     struct gossip_holding holders[GOSSIP_HOLDERS_MAX + 1];
     struct replica_id trees[GOSSIP_HOLDERS_MAX]; /* of those that are tags */
     uint16_t holders_n;
@@ -117,6 +127,7 @@ void gossip_holdings_destroy(struct gossip_holdings **holdings)
         return;
     replica_set_close(&gone->viewed);
     replica_set_close(&gone->shared);
+    retention_holdings_bucket_close(&gone->walk);
     replica_reclaim_close(&gone->versions);
     retention_viewers_close(&gone->viewers);
     free(gone);
@@ -285,6 +296,16 @@ static struct gossip_holding describe(const struct gossip_holdings *holdings, co
     return holding;
 }
 
+/* The volume whose bucket is being counted, or NULL after the last one. */
+static const struct replica_id *walked_volume(const struct gossip_holdings *holdings)
+{
+    if (holdings->walked_n < holdings->volumes_n)
+        return &holdings->volumes[holdings->walked_n].id;
+    if (holdings->walked_n == 0 && !replica_id_is_zero(&holdings->volume))
+        return &holdings->volume;
+    return NULL;
+}
+
 static int choose_account(struct gossip_holdings *holdings, const struct replica_content_id *content,
                           size_t *reads)
 {
@@ -292,10 +313,17 @@ static int choose_account(struct gossip_holdings *holdings, const struct replica
     const struct viewed *viewed = replica_set_find(&holdings->viewed, content);
     const struct gossip_holding viewer =
         viewed != NULL ? describe(holdings, viewed) : (struct gossip_holding){0};
-    const int rv = replica_id_is_zero(&holdings->volume)
-                       ? retention_holdings_reason_find_any(holdings->retention, content, reads, &reason)
-                       : retention_holdings_reason_find(holdings->retention, &holdings->volume, content,
-                                                        viewed != NULL ? &viewer : NULL, reads, &reason);
+    const struct gossip_holding *shown_by = viewed != NULL ? &viewer : NULL;
+    int rv;
+
+    if (holdings->stage == HOLDINGS_BUCKETS)
+        rv = retention_holdings_reason_find_in_bucket(holdings->retention, walked_volume(holdings), content,
+                                                      shown_by, reads, &reason);
+    else if (replica_id_is_zero(&holdings->volume))
+        rv = retention_holdings_reason_find_any(holdings->retention, content, reads, &reason);
+    else
+        rv = retention_holdings_reason_find(holdings->retention, &holdings->volume, content, shown_by, reads,
+                                            &reason);
     if (rv == 0)
         holdings->account = find_account(holdings, &reason, reads);
     return rv;
@@ -360,6 +388,80 @@ static int count_fetches(struct gossip_holdings *holdings)
     return swarm_fetches_each(holdings->retention->swarm, count_fetch, &count);
 }
 
+/* Buckets */
+
+static int begin_bucket_content(void *holdings, const struct replica_content_id *content, size_t *reads)
+{
+    return choose_account(holdings, content, reads);
+}
+
+static void count_bucket_piece(void *holdings, const struct replica_shared_chunk *piece)
+{
+    count_shared(holdings, piece);
+}
+
+static void begin_walk(struct gossip_holdings *holdings)
+{
+    retention_holdings_bucket_close(&holdings->walk);
+    holdings->walk = (struct holdings_bucket){
+        .begin_content = begin_bucket_content, .count_piece = count_bucket_piece, .context = holdings};
+    holdings->walked_bytes = gossip_holdings_report(holdings).total;
+
+    /* A disk stores equal chunks of all volumes once, but each bucket has its own. */
+    replica_set_close(&holdings->shared);
+}
+
+/* The bytes of the objects that no location has claimed are garbage. */
+static void end_walk(struct gossip_holdings *holdings, const struct replica_id *volume)
+{
+    const struct holdings_bucket *walk = &holdings->walk;
+    const uint64_t counted = gossip_holdings_report(holdings).total - holdings->walked_bytes;
+    const struct account garbage = {GOSSIP_HOLDING_UNREFERENCED, GOSSIP_HOLDERS_MAX,
+                                    index_of_volume(holdings, volume)};
+
+    credit(holdings, garbage, walk->data_bytes - replica_min(counted, walk->data_bytes));
+    holdings->overhead += walk->index_bytes;
+    if (garbage.volume != NO_VOLUME)
+        holdings->volumes[garbage.volume].overhead = walk->index_bytes;
+}
+
+static int count_buckets(struct gossip_holdings *holdings)
+{
+    const struct gossip_retention *retention = holdings->retention;
+    const struct replica_id *volume = walked_volume(holdings);
+    if (volume == NULL)
+        return 0;
+
+    /* Only a voter has the history and the tags that the bucket has to keep. */
+    const struct replica_volume *replica = attached_volume_replica(retention->table, volume);
+    if (replica != NULL && gossip_control_has_seat(retention->control, volume, &retention->self)) {
+        const int rv = retention_holdings_bucket_continue(&holdings->walk, replica);
+        if (rv != 0)
+            return rv;
+        end_walk(holdings, volume);
+    }
+
+    holdings->walked_n++;
+    begin_walk(holdings);
+    return REPLICA_E_AGAIN;
+}
+
+void gossip_holdings_turn_to_buckets(struct gossip_holdings *holdings)
+{
+    assert(holdings->stage == HOLDINGS_DONE);
+    assert(holdings->walked_n == 0);
+
+    memset(holdings->bytes, 0, sizeof holdings->bytes);
+    for (size_t i = 0; i < holdings->volumes_n; i++)
+        memset(holdings->volumes[i].bytes, 0, sizeof holdings->volumes[i].bytes);
+    holdings->holders_n = 0;
+
+    holdings->stage = HOLDINGS_BUCKETS;
+    begin_walk(holdings);
+}
+
+/* The scan */
+
 int gossip_holdings_continue(struct gossip_holdings *holdings)
 {
     int rv = 0;
@@ -373,9 +475,13 @@ int gossip_holdings_continue(struct gossip_holdings *holdings)
         rv = count_some(holdings);
     else if (holdings->stage == HOLDINGS_FETCHES)
         rv = count_fetches(holdings);
+    else if (holdings->stage == HOLDINGS_BUCKETS)
+        rv = count_buckets(holdings);
     if (holdings->has_failed)
         return REPLICA_E_NOMEM;
-    if (rv == 0 && holdings->stage != HOLDINGS_DONE)
+    if (rv == 0 && holdings->stage >= HOLDINGS_FETCHES)
+        holdings->stage = HOLDINGS_DONE;
+    else if (rv == 0)
         holdings->stage++;
     return rv == 0 && holdings->stage != HOLDINGS_DONE ? REPLICA_E_AGAIN : rv;
 }
@@ -389,7 +495,8 @@ void gossip_holdings_add(struct gossip_holdings *holdings, const struct gossip_h
 
 struct gossip_holdings_report gossip_holdings_report(const struct gossip_holdings *holdings)
 {
-    struct gossip_holdings_report report = {.holders = holdings->holders,
+    struct gossip_holdings_report report = {.overhead = holdings->overhead,
+                                            .holders = holdings->holders,
                                             .holders_n = holdings->holders_n,
                                             .volumes = holdings->volumes,
                                             .volumes_n = holdings->volumes_n,

@@ -6,6 +6,7 @@
 #include "replica/view_shown.h"
 #include "volume/replication/bundle.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 #define NAMES_MAX                                                                                            \
@@ -66,13 +67,12 @@ static int find_kept(const struct gossip_retention *retention, const struct repl
     return rv;
 }
 
+/* The caller has set is_kept. */
 static int find_facts(const struct gossip_retention *retention, const struct attached_volume *attached,
                       const struct replica_content_id *content, struct facts *facts)
 {
     const struct replica_id *volume = &attached->id;
-    int rv = find_kept(retention, volume, content, &facts->is_kept);
-    if (rv == 0)
-        rv = replica_map_refers(retention->map, volume, content, &facts->is_in_map);
+    int rv = replica_map_refers(retention->map, volume, content, &facts->is_in_map);
     if (rv == 0 && facts->is_in_map && facts->is_kept)
         rv = replica_map_reference_current_names(replica_volume_map(attached->volume), content, visit_name,
                                                  &facts->names);
@@ -133,7 +133,9 @@ int retention_holdings_reason_find(const struct gossip_retention *retention, con
     const struct attached_volume *attached = attached_volume_find(retention->table, volume);
     struct facts facts = {.is_kept = false};
     bool holds = false;
-    int rv = attached == NULL ? 0 : find_facts(retention, attached, content, &facts);
+    int rv = attached == NULL ? 0 : find_kept(retention, volume, content, &facts.is_kept);
+    if (rv == 0 && attached != NULL)
+        rv = find_facts(retention, attached, content, &facts);
     *reads += CONTENT_READS + 2 * facts.names.n;
     if (rv != 0)
         return rv;
@@ -154,6 +156,36 @@ int retention_holdings_reason_find(const struct gossip_retention *retention, con
     if (holding.reason == GOSSIP_HOLDING_TAGS)
         ret_reason->tree = facts.names.tree;
     return rv;
+}
+
+int retention_holdings_reason_find_in_bucket(const struct gossip_retention *retention,
+                                             const struct replica_id *volume,
+                                             const struct replica_content_id *content,
+                                             const struct gossip_holding *viewer, size_t *reads,
+                                             struct holdings_reason *ret_reason)
+{
+    const struct attached_volume *attached = attached_volume_find(retention->table, volume);
+    struct facts facts = {.is_kept = true};
+
+    assert(attached != NULL);
+
+    const int rv = find_facts(retention, attached, content, &facts);
+    *reads += CONTENT_READS + 2 * facts.names.n;
+    if (rv != 0)
+        return rv;
+
+    struct gossip_holding holding =
+        judge(retention, &facts, viewer, gossip_quorum_refers(retention->quorum, volume, content));
+
+    /* Only a view's overlay references such data. A disk may evict it, but the bucket has to keep it. */
+    if (holding.reason == GOSSIP_HOLDING_CACHE)
+        holding = of_view(retention, GOSSIP_HOLDING_VIEWS, NULL);
+
+    holding.volume = *volume;
+    *ret_reason = (struct holdings_reason){.holding = holding};
+    if (holding.reason == GOSSIP_HOLDING_TAGS)
+        ret_reason->tree = facts.names.tree;
+    return 0;
 }
 
 /* For all volumes */

@@ -17,7 +17,7 @@ from .blocks import Mount
 from .buckets import BucketStatus
 from .changes import Change, ChangedPaths, ChangeType, Watch
 from .endpoints import S3Endpoint, s3
-from .entries import Commit, FileEntry, FileEntryType, LogEntry, Pin, Space, SpaceHolder, Tag, VolumeInfo, Warmth
+from .entries import BucketSpace, Commit, FileEntry, FileEntryType, LogEntry, Pin, Space, SpaceHolder, Tag, VolumeInfo, Warmth
 from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .imports import ImportResult
 from .mounting import mount
@@ -34,6 +34,7 @@ if not _typing.TYPE_CHECKING:  # A type checker would accept every name.
 
 __version__ = "0.8.0"
 __all__ = [
+    "BucketSpace",
     "BucketStatus",
     "Change",
     "ChangeType",

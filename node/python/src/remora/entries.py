@@ -117,6 +117,20 @@ class SpaceHolder:
     file: str | None  # the former path of an open file; empty if it is not known
 
 
+def _holders_of(place: dict[str, Any]) -> list[SpaceHolder]:
+    return [SpaceHolder(one["reason"], one["bytes"], one["tag"], one["node"], one["mount"], one["view"], one["file"]) for one in place["holders"]]
+
+
+@dataclass(frozen=True)
+class BucketSpace:
+    """The bytes in a volume's bucket, by the reason for which they stay."""
+
+    url: str
+    total: int
+    reasons: dict[str, int]
+    holders: list[SpaceHolder]
+
+
 @dataclass(frozen=True)
 class Space:
     """The bytes on this machine's node, by the reason for which they stay. The values of `reasons` add up to `total`."""
@@ -126,11 +140,14 @@ class Space:
     reasons: dict[str, int]
     holders: list[SpaceHolder]
     warnings: list[str]
+    bucket: BucketSpace | None = None  # only on the volume's storage nodes
 
     @classmethod
     def of(cls, space: dict[str, Any]) -> Space:
-        holders = [SpaceHolder(one["reason"], one["bytes"], one["tag"], one["node"], one["mount"], one["view"], one["file"]) for one in space["holders"]]
-        return cls(space["node"], space["total"], dict(space["reasons"]), holders, list(space["warnings"]))
+        bucket = None
+        if place := space["bucket"]:
+            bucket = BucketSpace(place["url"], place["total"], dict(place["reasons"]), _holders_of(place))
+        return cls(space["node"], space["total"], dict(space["reasons"]), _holders_of(space), list(space["warnings"]), bucket)
 
 
 @dataclass(frozen=True)

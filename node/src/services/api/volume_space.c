@@ -1,4 +1,4 @@
-/* volume.space and node.space: this node's bytes by the reason for which they stay, and who holds them (gossip/holdings.h). */
+/* volume.space and node.space: the bytes on this node and in buckets, by the reason for which they stay, and who holds them (gossip/holdings.h). */
 #include "services/api/methods.h"
 
 #include "fs/mount/mount.h"
@@ -34,6 +34,7 @@ struct space {
     struct replica_id view; /* The drafts of the views up to this one are counted. */
     uint64_t draft_bytes;   /* in files of their own, which the store's totals lack */
     bool has_more_drafts;
+    bool is_in_buckets; /* The node's store has been counted. */
 };
 
 static void free_space(void *state)
@@ -156,7 +157,7 @@ static void pack_holders(struct api_call *call, const struct gossip_holdings_rep
 
 static uint64_t total_of(const struct gossip_holdings_volume *volume)
 {
-    uint64_t total = 0;
+    uint64_t total = volume->overhead;
 
     for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++)
         total += volume->bytes[i];
@@ -169,6 +170,16 @@ static int compare_volumes(const void *a, const void *b)
     const uint64_t one = total_of(*(const struct gossip_holdings_volume *const *)a),
                    two = total_of(*(const struct gossip_holdings_volume *const *)b);
     return (one < two) - (one > two);
+}
+
+static void pack_reasons(struct api_pack *out, const uint64_t bytes[GOSSIP_HOLDING_REASONS],
+                         uint64_t overhead)
+{
+    api_pack_map(out, "reasons");
+    for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++)
+        api_pack_uint(out, REASONS[i], bytes[i]);
+    api_pack_uint(out, "overhead", overhead);
+    api_pack_end(out);
 }
 
 /* A volume that has left the registry has no name. */
@@ -184,18 +195,15 @@ static void pack_volume(struct api_call *call, const struct gossip_holdings_repo
     api_pack_id(out, "id", &volume->id);
     api_pack_bool(out, "deleted", entry == NULL || entry->deleted);
     api_pack_uint(out, "total", total_of(volume));
-
-    api_pack_map(out, "reasons");
-    for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++)
-        api_pack_uint(out, REASONS[i], volume->bytes[i]);
-    api_pack_end(out);
-
+    pack_text(out, "url", entry != NULL ? entry->bucket.address : NULL);
+    pack_reasons(out, volume->bytes, volume->overhead);
     pack_holders(call, report, &volume->id);
     api_pack_end(out);
 }
 
 /* Errors: NOMEM. */
-static int pack_volumes(struct api_call *call, const struct gossip_holdings_report *report)
+static int pack_volumes(struct api_call *call, const struct gossip_holdings_report *report, const char *key,
+                        const char *more_key)
 {
     const struct gossip_holdings_volume **volumes =
         calloc(report->volumes_n + 1, sizeof(const struct gossip_holdings_volume *));
@@ -208,11 +216,11 @@ static int pack_volumes(struct api_call *call, const struct gossip_holdings_repo
             volumes[n++] = &report->volumes[i];
     qsort(volumes, n, sizeof(const struct gossip_holdings_volume *), compare_volumes);
 
-    api_pack_list(&call->result, "volumes");
+    api_pack_list(&call->result, key);
     for (size_t i = 0; i < n && i < API_ENTRIES_MAX; i++)
         pack_volume(call, report, volumes[i]);
     api_pack_end(&call->result);
-    api_pack_bool(&call->result, "more", n > API_ENTRIES_MAX);
+    api_pack_bool(&call->result, more_key, n > API_ENTRIES_MAX);
 
     free(volumes);
     return 0;
@@ -220,7 +228,8 @@ static int pack_volumes(struct api_call *call, const struct gossip_holdings_repo
 
 /* The call */
 
-static void reply_space(struct api_call *call, const struct space *space)
+/* Errors: NOMEM. */
+static int pack_store(struct api_call *call, const struct space *space)
 {
     const struct gossip_holdings_report report = gossip_holdings_report(space->holdings);
     struct replica_contents_totals totals;
@@ -232,15 +241,45 @@ static void reply_space(struct api_call *call, const struct space *space)
     api_pack_cstr(&call->result, "node", self.name);
     api_pack_uint(&call->result, "total", report.total + other);
     api_pack_uint(&call->result, "stored", totals.bytes);
-    api_pack_map(&call->result, "reasons");
-    for (size_t i = 0; i < GOSSIP_HOLDING_REASONS; i++)
-        api_pack_uint(&call->result, REASONS[i], report.bytes[i]);
-    api_pack_uint(&call->result, "overhead", other);
+    pack_reasons(&call->result, report.bytes, other);
+
+    if (is_for_all(space))
+        return pack_volumes(call, &report, "volumes", "more");
+    pack_holders(call, &report, &space->volume);
+    return 0;
+}
+
+/* Returns whether the volume has a bucket that this node cannot explain. */
+static bool pack_bucket(struct api_call *call, const struct space *space,
+                        const struct gossip_holdings_report *report)
+{
+    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct gossip_volume *volume = gossip_control_volume(control, &space->volume);
+    const bool has_bucket = volume != NULL && volume->bucket.address[0] != '\0';
+    struct gossip_member_record self;
+
+    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
+    if (!api_pack_has(&call->result, "bucket",
+                      has_bucket && gossip_control_has_seat(control, &space->volume, &self.store)))
+        return has_bucket;
+
+    api_pack_map(&call->result, "bucket");
+    api_pack_cstr(&call->result, "url", volume->bucket.address);
+    api_pack_uint(&call->result, "total", report->total + report->overhead);
+    pack_reasons(&call->result, report->bytes, report->overhead);
+    pack_holders(call, report, &space->volume);
     api_pack_end(&call->result);
+    return false;
+}
+
+static void reply_with_buckets(struct api_call *call, const struct space *space)
+{
+    const struct gossip_holdings_report report = gossip_holdings_report(space->holdings);
+    bool lacks_bucket = false;
 
     if (!is_for_all(space)) {
-        pack_holders(call, &report, &space->volume);
-    } else if (pack_volumes(call, &report) != 0) {
+        lacks_bucket = pack_bucket(call, space, &report);
+    } else if (pack_volumes(call, &report, "buckets", "more_buckets") != 0) {
         api_call_fail(call, REPLICA_E_NOMEM, NULL);
         return;
     }
@@ -249,6 +288,10 @@ static void reply_space(struct api_call *call, const struct space *space)
     if (report.silent_n > 0)
         api_pack_cstr(&call->result, NULL,
                       "some nodes did not answer; the data that their views hold counts as history");
+    if (lacks_bucket)
+        api_pack_cstr(
+            &call->result, NULL,
+            "the volume's bucket is left out; ask one of the voters that `remora volume info` lists");
     if (space->has_more_drafts)
         api_pack_cstr(&call->result, NULL, "a view has too many uncommitted files to count them all");
     api_pack_end(&call->result);
@@ -263,8 +306,27 @@ static void tell_progress(struct api_call *call, struct space *space)
         return;
     space->told_ms = node_now_ms();
     replica_contents_totals(api_contents(call), &totals);
-    const uint64_t done = gossip_holdings_report(space->holdings).total;
+
+    /* Progress counts the store's bytes, and must not go back. */
+    const uint64_t done = space->is_in_buckets ? totals.bytes : gossip_holdings_report(space->holdings).total;
     api_call_progress_now(call, done, done > totals.bytes ? done : totals.bytes);
+}
+
+/* A task that runs the scan to its end. */
+static void finish_scan(struct api_call *call)
+{
+    struct space *space = call->state;
+    API_TASK (call) {
+        while (space->holdings != NULL &&
+               ((space->code = gossip_holdings_continue(space->holdings)) == REPLICA_E_AGAIN ||
+                space->code == REPLICA_E_BUSY)) {
+            tell_progress(call, space);
+            API_AWAIT(call, api_task_sleep(call, space->code == REPLICA_E_BUSY ? POLL_MS : 0));
+        }
+        if (space->code != 0)
+            api_call_fail(call, space->code, "this node's store cannot be scanned: %s",
+                          replica_error_text(space->code));
+    }
 }
 
 /* volume: zero for all. */
@@ -274,22 +336,20 @@ static void scan(struct api_call *call, struct replica_id volume)
     API_TASK (call) {
         space->volume = volume;
         space->code = gossip_peer_holdings_new(api_peer(call), &volume, &space->holdings);
-        while (space->holdings != NULL &&
-               ((space->code = gossip_holdings_continue(space->holdings)) == REPLICA_E_AGAIN ||
-                space->code == REPLICA_E_BUSY)) {
-            tell_progress(call, space);
-            API_AWAIT(call, api_task_sleep(call, space->code == REPLICA_E_BUSY ? POLL_MS : 0));
-        }
-        if (space->code != 0) {
-            api_call_fail(call, space->code, "this node's store cannot be scanned: %s",
-                          replica_error_text(space->code));
-            return;
-        }
+        API_AWAIT(call, api_task_call(call, finish_scan));
         while (count_next_view(call, space)) {
             api_call_step(call);
             API_AWAIT(call, api_task_sleep(call, 0));
         }
-        reply_space(call, space);
+        if (pack_store(call, space) != 0) {
+            api_call_fail(call, REPLICA_E_NOMEM, NULL);
+            return;
+        }
+
+        space->is_in_buckets = true;
+        gossip_holdings_turn_to_buckets(space->holdings);
+        API_AWAIT(call, api_task_call(call, finish_scan));
+        reply_with_buckets(call, space);
     }
 }
 

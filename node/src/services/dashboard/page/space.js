@@ -34,10 +34,20 @@ function row(title, size, holders) {
   return h("tr", null, h("th", { scope: "row" }, title), h("td.number", null, bytes(size)), h("td", null, ...lines));
 }
 
+/** The bytes of the node or of the bucket. @param {any} place @param {string} total its title */
+function rows(place, total)
+{
+    const reasons = REASONS.map(
+        ([ key, title ]) => row(title, place.reasons[key],
+                                place.holders.filter((/** @type {any} */ holder) => holder.reason === key)));
+    return [...reasons, row(total, place.total, []) ];
+}
+
 /** @param {import("./main.js").Store} store @param {string} name @returns {import("./main.js").View} */
 export function space(store, name) {
   const top = head(store, name, "space");
   const { element, body } = table("Space", [["Reason"], ["Size", "number"], ["Held by"]]);
+  const bucket = table("Space in the bucket", [ [ "In the bucket" ], [ "Size", "number" ], [ "Held by" ] ]);
   const message = h("p.quiet", { role: "status" });
   const again = h("button", { type: "button" }, "Scan again");
   element.hidden = true;
@@ -47,8 +57,11 @@ export function space(store, name) {
     sayMarked(message, "Scanning this node's store…");
     try {
       const answer = await call("volume.space", { name });
-      const rows = REASONS.map(([key, title]) => row(title, answer.reasons[key], answer.holders.filter((/** @type {any} */ holder) => holder.reason === key)));
-      body.replaceChildren(...rows, row(`Total on ${shown(answer.node)}`, answer.total, []));
+      body.replaceChildren(...rows(answer, `Total on ${shown(answer.node)}`));
+      if (answer.bucket !== null) {
+          bucket.body.replaceChildren(...rows(answer.bucket, `Total in ${shown(answer.bucket.url)}`));
+          element.after(bucket.element);
+      }
       element.hidden = false;
       sayMarked(message, answer.warnings.map((/** @type {string} */ text) => `Warning: ${text}.`).join(" "));
     } catch (problem) {

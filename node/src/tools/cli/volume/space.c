@@ -81,6 +81,19 @@ static void print_total(const struct cli_value *space, int width)
         printf("warning: %s\n", cli_value_text(warning, NULL));
 }
 
+/* Most reasons of a disk do not apply to a bucket, so empty rows are left out. */
+static void print_bucket(const struct cli_value *bucket)
+{
+    printf("\nin the bucket %s\n", cli_value_label(bucket, "url"));
+    for (size_t i = 0; i < REASONS_N; i++) {
+        if (bytes_of(bucket, REASONS[i].key) == 0)
+            continue;
+        printf("%-*s %10s\n", REASON_WIDTH, REASONS[i].title, CLI_SIZE(bytes_of(bucket, REASONS[i].key)));
+        print_holders(bucket, REASONS[i].key, REASON_WIDTH);
+    }
+    printf("%-*s %10s  in the bucket\n", REASON_WIDTH, "total", CLI_SIZE(cli_value_number(bucket, "total")));
+}
+
 static void print_space(const struct cli *cli, const struct cli_value *space)
 {
     (void)cli;
@@ -89,6 +102,9 @@ static void print_space(const struct cli *cli, const struct cli_value *space)
         print_holders(space, REASONS[i].key, REASON_WIDTH);
     }
     print_total(space, REASON_WIDTH);
+
+    if (cli_value_has(space, "bucket"))
+        print_bucket(cli_value_get(space, "bucket"));
 }
 
 /* All volumes */
@@ -130,6 +146,21 @@ static void print_volume(const struct cli_value *volume)
     }
 }
 
+/* Deleting a volume frees nothing in its bucket, so the advice for disks does not apply. */
+static void print_buckets(const struct cli_value *space)
+{
+    CLI_EACH (volume, space, "buckets") {
+        printf("\n%-*s %10s  in the bucket %s\n", VOLUME_WIDTH, cli_value_label(volume, "name"),
+               CLI_SIZE(cli_value_number(volume, "total")), cli_value_label(volume, "url"));
+        if (cli_value_bool(volume, "deleted"))
+            printf("  the volume is deleted; its objects stay unless that was done with --erase\n");
+        else
+            print_reasons(volume);
+    }
+    if (cli_value_bool(space, "more_buckets"))
+        printf("\nsmaller buckets are left out\n");
+}
+
 static void print_node(const struct cli *cli, const struct cli_value *space)
 {
     uint64_t rest = cli_value_number(space, "total");
@@ -144,6 +175,7 @@ static void print_node(const struct cli *cli, const struct cli_value *space)
         printf("%-*s %10s  %sdata that is being committed, or that nothing references\n", VOLUME_WIDTH,
                "the rest", CLI_SIZE(rest), cli_value_bool(space, "more") ? "smaller volumes, and " : "");
     print_total(space, VOLUME_WIDTH);
+    print_buckets(space);
 }
 
 int cli_space_run(struct cli *cli)

@@ -1,5 +1,6 @@
 /* Keys, recovery points and announcements, as anybody may have put them into a bucket, and the answer to STATUS. */
 #include "bucket/format/bucket_record.h"
+#include "gossip/bucket_access.h"
 #include "gossip/bucket_check.h"
 #include "gossip/bucket_status.h"
 
@@ -36,6 +37,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t n)
         assert(strlen(bucket_key_format(&key).text) == n);
     replica_pack_reader_init(&reader, data, n);
     (void)gossip_bucket_status_read(&reader, &status);
+    replica_pack_reader_init(&reader, data, n);
+    (void)REPLICA_READ(&reader, gossip_bucket_access_code, &(struct gossip_bucket_access){0});
     replica_pack_reader_init(&reader, data, n);
     if (gossip_bucket_check_read_page(&reader, &(struct gossip_bucket_check_page){0}) == 0)
         (void)gossip_bucket_check_read_finding(&reader, &(struct gossip_bucket_finding){0});

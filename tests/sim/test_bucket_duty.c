@@ -1,6 +1,8 @@
 /* Who archives a volume when its first voter cannot, and after a takeover. */
 #include "point_support.h"
 
+#include "gossip/bucket_access.h"
+
 #define VOTERS    3
 #define CACHE     3
 #define SIZE      100000
@@ -51,6 +53,56 @@ static void another_voter_archives_while_the_first_has_no_credentials(void **sta
     first = find_archiver(&test);
     world_bucket_set_credentials(test.three.world, first, false);
     expect_archiving(&test, (first + 1) % VOTERS);
+    test_bucket_end(&test);
+}
+
+static struct gossip_bucket_access ask_access(struct test_bucket *test)
+{
+    struct world_call *call =
+        test_point_start(test->three.world, CACHE, &test->three.volume, GOSSIP_BUCKET_STATUS);
+    struct gossip_bucket_status status;
+    struct gossip_bucket_access access;
+    struct replica_pack_reader reader;
+
+    assert_int_equal(world_call_wait(test->three.world, call), 0);
+    replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
+    assert_int_equal(gossip_bucket_status_read(&reader, &status), 0);
+    assert_int_equal(REPLICA_READ(&reader, gossip_bucket_access_code, &access), 0);
+    return access;
+}
+
+static void a_voter_without_credentials_is_named_until_it_has_them(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 3 /* seed */, VOTERS + 1);
+    struct world *world = test.three.world;
+    const size_t other = (find_archiver(&test) + 1) % VOTERS;
+    const struct replica_id store = world_store(world, other);
+
+    world_run_for(world, NOTICE_MS);
+    assert_int_equal(ask_access(&test).ready_n, VOTERS);
+
+    /* A silent voter is neither counted nor blamed. */
+    world_node_crash(world, other, true /* lose_nothing */);
+    struct gossip_bucket_access access = ask_access(&test);
+    assert_int_equal(access.ready_n, VOTERS - 1);
+    assert_int_equal(access.failures_n, 0);
+
+    world_bucket_set_credentials(world, other, false);
+    world_node_boot(world, other);
+    world_run_for(world, NOTICE_MS);
+    access = ask_access(&test);
+    assert_int_equal(access.ready_n, VOTERS - 1);
+    assert_int_equal(access.failures_n, 1);
+    assert_true(replica_id_equal(&access.failures[0].store, &store));
+
+    /* The remedy needs no restart. */
+    world_bucket_set_credentials(world, other, true);
+    world_run_for(world, NOTICE_MS);
+    access = ask_access(&test);
+    assert_int_equal(access.ready_n, VOTERS);
+    assert_int_equal(access.failures_n, 0);
     test_bucket_end(&test);
 }
 
@@ -139,6 +191,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(another_voter_archives_while_the_first_has_a_failed_store),
         cmocka_unit_test(another_voter_archives_while_the_first_has_no_credentials),
+        cmocka_unit_test(a_voter_without_credentials_is_named_until_it_has_them),
         cmocka_unit_test(a_takeover_fences_the_former_voters_that_go_on_elsewhere),
         cmocka_unit_test(a_survivor_that_is_behind_the_bucket_leaves_it_alone),
         cmocka_unit_test(voters_that_were_restored_from_a_snapshot_leave_the_bucket_alone),

@@ -80,7 +80,7 @@ static void damage_and_expect_failure(size_t size, bool removes)
 {
     char path[WORLD_BUCKET_PATH_SIZE];
     struct test_bucket test;
-    test_read_begin(&test, 1);
+    test_read_begin(&test, 2);
     const struct replica_content_id content = test_read_publish_cold(&test, 1, size);
     const struct world_object *object = world_bucket_object(test.bucket, TEST_BUCKET_DATA, 0);
     snprintf(path, sizeof path, "%s", object->path);

@@ -22,10 +22,18 @@ int bucket_deputy_method(struct gossip_bucket *bucket, struct bucket_volume *vol
     const char *error = bucket_owner_error(bucket, volume);
     (void)from;
     (void)payload;
-    if (error[0] == '\0')
-        bucket_remote_answer(bucket, caller, NULL);
-    else
-        bucket_remote_fail(bucket, caller, REPLICA_E_UNAVAILABLE, error);
+
+    /* UNAVAILABLE would look like silence. */
+    if (error[0] != '\0') {
+        bucket_remote_fail(bucket, caller, REPLICA_E_IO, error);
+        return 0;
+    }
+
+    struct replica_buffer untested = {.size = 0};
+    if (!bucket_owner_has_access(volume))
+        replica_pack_array(&untested, 0);
+    bucket_remote_answer(bucket, caller, &untested);
+    replica_buffer_close(&untested);
     return 0;
 }
 

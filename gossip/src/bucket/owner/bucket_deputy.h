@@ -8,7 +8,8 @@
 /* Whether this node passes the voter over. volume may be NULL. */
 bool bucket_deputy_passes_over(const struct bucket_volume *volume, const struct replica_id *voter);
 
-/* BUCKET_METHOD_DUTY: → nothing, or the reason why this voter cannot archive. */
+/* BUCKET_METHOD_DUTY: → nothing; an empty array while this voter's first check of the bucket has not ended; or IO with the
+ * reason why it cannot archive. */
 bucket_method_fn bucket_deputy_method;
 extern const struct bucket_part bucket_deputy_part;
 

@@ -3,7 +3,8 @@
  *   UNKNOWN ◀─▶ CONFIRMED ──▶ LOST ──▶ fenced in the registry
  *      └──────────────────────▲
  *
- * Every check moves the state. The archiver checks every owner_ms, and then writes a sign of life. LOST is final: this
+ * Every check moves the state. The archiver checks every owner_ms, and then writes a sign of life. Any other voter checks
+ * only until it succeeds, so that a lack of access shows before the volume depends on that voter. LOST is final: this
  * voter writes and deletes nothing more, even while it cannot reach the registry. */
 #include "bucket/owner/bucket_owner.h"
 
@@ -28,10 +29,10 @@ struct bucket_owner {
     enum owner_state state;
     uint64_t epoch;        /* to which the state applies; a takeover moves the volume to the next one */
     uint64_t signed_epoch; /* of the last sign that this voter has begun */
-    bool is_signing, is_fencing;
+    bool is_signing, is_testing, is_fencing;
     bool is_withdrawal; /* The last sign that this voter has begun is one. */
     uint32_t delay_ms;  /* The last sign is valid for so much longer, because the volume was idle. */
-    uint64_t sign_at_ms, fence_at_ms;
+    uint64_t sign_at_ms, test_at_ms, fence_at_ms;
     char error[BUCKET_REASON_MAX];
 };
 
@@ -46,6 +47,11 @@ bool bucket_owner_is_confirmed(const struct bucket_volume *volume)
 {
     return volume->owner != NULL && volume->owner->state == OWNER_CONFIRMED &&
            !bucket_witness_is_refused(volume);
+}
+
+bool bucket_owner_has_access(const struct bucket_volume *volume)
+{
+    return bucket_owner_is_confirmed(volume) && volume->owner->error[0] == '\0';
 }
 
 bool bucket_owner_is_fenced(const struct gossip_bucket *bucket, const struct bucket_volume *volume)
@@ -222,7 +228,7 @@ static int on_checked(struct gossip_bucket *bucket, void *context, const struct 
 /* A deleted volume withdraws its sign once, and writes signs again if it is undeleted. */
 static int sign_when_due(struct gossip_bucket *bucket, struct bucket_owner *owner, bool is_deleted)
 {
-    if (owner->is_signing)
+    if (owner->is_signing || owner->is_testing)
         return 0;
     const uint32_t delay_ms = is_deleted ? 0 : bucket_idle_sign_delay_ms(bucket, owner->volume);
     if (delay_ms == 0 || owner->sign_at_ms == 0)
@@ -237,6 +243,48 @@ static int sign_when_due(struct gossip_bucket *bucket, struct bucket_owner *owne
     owner->is_withdrawal = is_deleted;
     owner->sign_at_ms = bucket->time.now_ms + bucket->options.owner_ms;
     return bucket_owner_check(bucket, owner->volume, on_checked, owner);
+}
+
+/* Tests of a voter that does not archive */
+
+static int on_tested(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_owner *owner = context;
+
+    owner->is_testing = false;
+    bucket->update->again = true;
+    if (owner->state == OWNER_LOST)
+        return 0;
+
+    /* A check that a recovery has overtaken says nothing about access. */
+    if (answer->code == 0 || answer->code == REPLICA_E_BUSY)
+        owner->error[0] = '\0';
+    else
+        snprintf(owner->error, sizeof owner->error, "%s", answer->reason);
+    return 0;
+}
+
+static int test_when_due(struct gossip_bucket *bucket, struct bucket_volume *volume)
+{
+    const struct gossip_volume *entry = bucket_entry(bucket, volume);
+
+    if (entry->deleted || bucket->is_stopping || bucket_owner_has_access(volume) ||
+        !gossip_configuration_is_voter(&entry->configuration, &bucket->self))
+        return 0;
+
+    struct bucket_owner *owner = open_owner(volume);
+    if (owner == NULL)
+        return REPLICA_E_NOMEM;
+    if (owner->is_signing || owner->is_testing)
+        return 0;
+    if (bucket->time.now_ms < owner->test_at_ms) {
+        gossip_update_wake(bucket->update, owner->test_at_ms);
+        return 0;
+    }
+
+    owner->is_testing = true;
+    owner->test_at_ms = bucket->time.now_ms + bucket->options.owner_ms;
+    return bucket_owner_check(bucket, volume, on_tested, owner);
 }
 
 /* Fencing */
@@ -282,7 +330,7 @@ static int tick_owner(struct gossip_bucket *bucket, struct bucket_volume *volume
         bucket_owner_is_silent(bucket, volume)) {
         if (volume->owner != NULL)
             volume->owner->sign_at_ms = 0; /* The next archiver may withdraw the sign. */
-        return 0;
+        return test_when_due(bucket, volume);
     }
     return open_owner(volume) == NULL ? REPLICA_E_NOMEM
                                       : sign_when_due(bucket, volume->owner, entry->deleted);
@@ -304,7 +352,7 @@ static void check_owner(const struct gossip_bucket *bucket, const struct bucket_
     if (owner == NULL)
         return;
     /* A flag without its call would stop the signs of life, or the fencing, forever. */
-    assert(owner->is_signing == bucket_job_is_running(bucket, owner));
+    assert(owner->is_signing + owner->is_testing == bucket_job_is_running(bucket, owner));
     assert(owner->is_fencing == bucket_call_has_callback(bucket, owner));
     assert(owner->sign_at_ms != UINT64_MAX || owner->is_withdrawal);
     assert(owner->state == OWNER_UNKNOWN || owner->epoch != 0);

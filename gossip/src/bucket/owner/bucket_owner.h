@@ -50,7 +50,7 @@ void bucket_owner_yield_to_point(struct gossip_bucket *bucket, struct bucket_vol
 
 extern const struct bucket_part bucket_owner_part;
 
-/* Why the volume is fenced, or else why the last sign of life failed; "" if neither is so. Borrowed for the step. */
+/* Why the volume is fenced, or else why the last sign of life or test failed; "" if neither is so. Borrowed for the step. */
 const char *bucket_owner_error(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
 /* Whether the volume has no sign of life to write or withdraw: it is fenced, or its signs have expired since its deletion. */
 bool bucket_owner_is_silent(const struct gossip_bucket *bucket, const struct bucket_volume *volume);
@@ -60,6 +60,8 @@ bool bucket_owner_is_fenced(const struct gossip_bucket *bucket, const struct buc
 /* Whether this voter has seen that the volume has won its epoch, and has seen no later one. It is true on an archiver
  * soon after it has become one. This is no licence to delete. */
 bool bucket_owner_is_confirmed(const struct bucket_volume *volume);
+/* Whether that is so, and this voter has no error. */
+bool bucket_owner_has_access(const struct bucket_volume *volume);
 
 /* Lists the claims, and claims the epoch if no voter has yet. The answer is 0 if the volume still owns its prefix. It is READONLY if it does not; the volume is then
  * being fenced. */

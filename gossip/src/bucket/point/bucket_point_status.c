@@ -3,6 +3,7 @@
 #include "bucket/point/bucket_point_state.h"
 
 #include "bucket/backlog/bucket_backlog.h"
+#include "bucket/owner/bucket_access.h"
 #include "bucket/owner/bucket_owner.h"
 #include "bucket/owner/bucket_witness.h"
 #include "gossip/bucket_status.h"
@@ -33,6 +34,7 @@ struct bucket_census {
     uint64_t scan_at_ms;
     struct status_caller *callers;
     size_t callers_n, callers_capacity;
+    struct bucket_access_roll roll;
 };
 
 static void describe(const struct gossip_bucket *bucket, const struct bucket_volume *volume,
@@ -91,10 +93,14 @@ bool bucket_point_status_find(const struct gossip_bucket *bucket, const struct r
 static void answer_status(struct gossip_bucket *bucket, const struct bucket_volume *volume,
                           const struct bucket_caller *caller)
 {
+    const struct bucket_access_roll *roll = &volume->points->census->roll;
     struct gossip_bucket_status status;
     struct replica_buffer payload = {.size = 0};
+
     describe(bucket, volume, &status);
     gossip_bucket_status_pack(&payload, &status);
+    if (roll->pending_n == 0)
+        REPLICA_ENCODE(&payload, gossip_bucket_access_code, &roll->access);
     bucket_remote_answer(bucket, caller, &payload);
     replica_buffer_close(&payload);
 }
@@ -214,7 +220,7 @@ int bucket_point_status(struct gossip_bucket *bucket, struct bucket_volume *volu
         census->callers[census->callers_n++] = (struct status_caller){
             .caller = *caller, .seq = replica_volume_state(bucket_replica(bucket, volume))->applied_seq};
     bucket->update->again = true;
-    return 0;
+    return bucket_access_call_roll(bucket, volume, &census->roll);
 }
 
 int bucket_point_status_tick(struct gossip_bucket *bucket, struct bucket_points *points)
@@ -233,6 +239,9 @@ int bucket_point_status_tick(struct gossip_bucket *bucket, struct bucket_points 
     rv = count_lag(bucket, points, state);
     if (rv == 0)
         rv = take_census(bucket, points, state->applied_seq);
+    if (census->roll.pending_n > 0)
+        return rv;
+
     for (size_t i = census->callers_n; rv == 0 && i > 0; i--) {
         struct status_caller *waiting = &census->callers[i - 1];
         if (waiting->seq <= state->applied_seq &&
@@ -252,6 +261,7 @@ void bucket_point_status_close(struct gossip_bucket *bucket, struct bucket_point
     for (size_t i = 0; i < census->callers_n; i++)
         bucket_remote_fail(bucket, &census->callers[i].caller, REPLICA_E_DELETED,
                            "the volume has left this storage node");
+    bucket_call_forget(bucket, &census->roll);
     replica_buffer_close(&census->position);
     free(census->callers);
     free(census);

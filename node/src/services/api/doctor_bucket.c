@@ -4,6 +4,7 @@
 #include "backends/bucket/keys.h"
 #include "daemon/shell/node.h"
 #include "replica/plural.h"
+#include "services/api/bucket_health.h"
 #include "services/api/volume_bucket.h"
 
 #include <stdlib.h>
@@ -20,6 +21,16 @@ static void conclude_buckets(struct api_call *call, struct api_doctor_buckets *b
     api_task_resume(call, 0, NULL, 0);
 }
 
+static void examine_health(struct api_call *call, struct doctor_report *report,
+                           const struct gossip_volume *volume, const uint8_t *answer, size_t n)
+{
+    struct api_bucket_health health;
+
+    api_bucket_health_judge(call, volume, answer, n, &health);
+    for (size_t i = 0; i < health.problems_n; i++)
+        doctor_say(report, "buckets", DOCTOR_WRONG, health.problems[i].remedy, "%s", health.problems[i].text);
+}
+
 static void examine_status(struct api_call *call, struct doctor_report *report,
                            const struct gossip_volume *volume, const struct gossip_bucket_status *status)
 {
@@ -32,11 +43,8 @@ static void examine_status(struct api_call *call, struct doctor_report *report,
             "the bucket of volume %s is missing the data of %llu %s", volume->name,
             (unsigned long long)status->lost_files,
             replica_plural(status->lost_files, "file or earlier version", "files or earlier versions"));
-    if (status->error[0] != '\0')
-        doctor_say(report, "buckets", DOCTOR_WRONG,
-                   "fix the cause on that node; until then, new commits are only on the storage nodes",
-                   "storage node %s cannot archive volume %s: %s", archiver, volume->name, status->error);
-    else if (status->lag_ms > LAG_MS + node_get_config(api_node(call->api))->bucket.archive_ms)
+    if (status->error[0] == '\0' &&
+        status->lag_ms > LAG_MS + node_get_config(api_node(call->api))->bucket.archive_ms)
         doctor_say(report, "buckets", DOCTOR_WARNING,
                    "check the bandwidth between that storage node and the bucket; `remora volume bucket "
                    "NAME` shows the backlog",
@@ -78,10 +86,12 @@ static void on_status(struct api_call *call, void *context, int code, const uint
         gossip_control_volume(gossip_peer_control(api_peer(call)), &asked->volume);
     struct gossip_bucket_status status;
     if (volume != NULL && code == 0 && api_volume_bucket_read_status(result, n, &status)) {
-        if (volume->bucket.erasure == GOSSIP_ERASURE_RUNNING)
+        if (volume->bucket.erasure == GOSSIP_ERASURE_RUNNING) {
             examine_erasure_status(call, asked->all->report, volume, &status);
-        else
+        } else {
+            examine_health(call, asked->all->report, volume, result, n);
             examine_status(call, asked->all->report, volume, &status);
+        }
     }
     if (--asked->all->waiting_n == 0)
         conclude_buckets(call, asked->all);

@@ -5,6 +5,7 @@
  * During a flush the status is polled, and the shrinking backlog is reported as progress. */
 #include "backends/bucket/counters.h"
 #include "daemon/shell/node.h"
+#include "services/api/bucket_health.h"
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
 
@@ -138,6 +139,14 @@ static void attach_bucket(struct api_call *call)
     }
 }
 
+static void pack_health(struct api_call *call, const struct gossip_volume *volume)
+{
+    struct api_bucket_health health;
+
+    api_bucket_health_judge(call, volume, call->answer, call->answer_n, &health);
+    api_bucket_health_pack(&call->result, &health);
+}
+
 void api_volume_bucket(struct api_call *call)
 {
     struct reporting *reporting = api_call_state(call, sizeof *reporting, free);
@@ -165,6 +174,7 @@ void api_volume_bucket(struct api_call *call)
             return;
         }
         api_volume_bucket_pack_status(call, volume, &status, &call->result);
+        pack_health(call, volume);
         api_call_reply(call);
     }
 }

@@ -3,6 +3,7 @@
 #include "bucket/format/bucket_record.h"
 #include "bucket/format/bucket_wire.h"
 #include "bucket/read/bucket_link.h"
+#include "gossip/bucket_access.h"
 #include "gossip/bucket_check.h"
 #include "gossip/bucket_status.h"
 
@@ -114,6 +115,34 @@ static void calls_for_urls_have_their_reference_encodings(void **state)
     assert_int_equal(grant.ticket.object.bytes[0], 0x80);
 }
 
+static void any_access_of_voters_is_decoded_as_it_was_encoded(void **state)
+{
+    struct gossip_bucket_access access, decoded;
+    (void)state;
+
+    EXPECT_CALL(gossip_bucket_access_code, &access, "92029192c41001000000000000000000000000000000a165");
+    assert_int_equal(access.ready_n, 2);
+
+    for (size_t n = 0; n <= GOSSIP_VOTERS_MAX; n++) {
+        struct replica_buffer out = {.size = 0};
+
+        access = (struct gossip_bucket_access){.ready_n = GOSSIP_VOTERS_MAX - n, .failures_n = n};
+        for (size_t i = 0; i < n; i++)
+            memset(access.failures[i].reason, 'x', GOSSIP_BUCKET_ACCESS_REASON_MAX / (i + 1));
+        REPLICA_ENCODE(&out, gossip_bucket_access_code, &access);
+
+        for (size_t size = 0; size < out.size; size++)
+            assert_int_equal(REPLICA_DECODE(out.data, size, gossip_bucket_access_code, &decoded),
+                             REPLICA_E_MALFORMED);
+        assert_int_equal(REPLICA_DECODE(out.data, out.size, gossip_bucket_access_code, &decoded), 0);
+        assert_int_equal(decoded.ready_n, access.ready_n);
+        assert_int_equal(decoded.failures_n, n);
+        for (size_t i = 0; i < n; i++)
+            assert_string_equal(decoded.failures[i].reason, access.failures[i].reason);
+        replica_buffer_close(&out);
+    }
+}
+
 static void a_page_of_a_backlog_has_its_reference_encoding(void **state)
 {
     struct bucket_backlog_page page = {.n = 0};
@@ -206,6 +235,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(records_have_their_reference_encodings),
         cmocka_unit_test(calls_for_urls_have_their_reference_encodings),
+        cmocka_unit_test(any_access_of_voters_is_decoded_as_it_was_encoded),
         cmocka_unit_test(a_page_of_a_backlog_has_its_reference_encoding),
         cmocka_unit_test(the_call_for_a_link_has_its_reference_encodings),
         cmocka_unit_test(registrations_have_their_reference_encodings),

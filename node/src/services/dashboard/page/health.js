@@ -1,6 +1,8 @@
 // What is wrong, in sentences: the worst first.
 import { plural, shown } from "./text.js";
 
+const BUCKET_PROBLEMS_MAX = 2; // Each is a long sentence, and `remora doctor` lists all.
+
 /** @param {{state: string}[]} voters */
 export function alive(voters) {
   return voters.filter((voter) => voter.state === "alive").length;
@@ -38,6 +40,8 @@ export function problems(store) {
   if (stopped.length > 0)
     found.push({ bad: true, text: `Nothing can be committed to ${list(stopped.map((/** @type {any} */ volume) => volume.name))}: a majority of the storage nodes is offline` });
   if (status.waiting === "" && status.leader === null) found.push({ bad: true, text: "No volume can be created or deleted: a majority of the control log's members is offline" });
+  for (const {text, remedy} of store.bucketProblems.slice(0, BUCKET_PROBLEMS_MAX))
+      found.push({bad : true, text : shown(`${text[0].toUpperCase()}${text.slice(1)}; ${remedy}`)});
   if (gone.length > 0 && gone.length < others.length) found.push({ bad: false, text: `${list(gone.map((member) => member.name))} ${gone.length === 1 ? "is" : "are"} not responding` });
   if (fenced.length > 0) found.push({ bad: false, text: `Nothing can be committed to ${list(fenced.map((/** @type {any} */ volume) => volume.name))}: another volume has taken over the bucket` });
   if (status.fetches.stalled > 0) found.push({ bad: false, text: `This node has ${plural(status.fetches.stalled, "stalled transfer")}` });

@@ -1,4 +1,5 @@
 // The page: which view is shown, and what all of them know of the cluster.
+import {surveyBuckets} from "./bucket.js";
 import { commits } from "./commits.js";
 import { h, mark, say, sayMarked } from "./dom.js";
 import { guest } from "./guest.js";
@@ -17,6 +18,7 @@ import { volume } from "./volume.js";
  * @typedef {object} Store
  * @property {any} status of cluster.status
  * @property {any[]} members
+ * @property {{text: string, remedy: string}[]} bucketProblems of volume.bucket, for all volumes
  * @property {any} transfers of cluster.transfers; null: the node does not tell; undefined: it has not spoken yet
  * @property {() => number} now the node's clock
  * @property {boolean} writes whether this link may restore files
@@ -28,7 +30,15 @@ const TRAFFIC_KEPT = 300;
 const AGAIN_MS = 2000; // between two tries to reach the node
 
 /** @type {Store} */
-const store = { status: null, members: [], transfers: undefined, now: () => Date.now() + skew, writes: false, traffic: [] };
+const store = {
+    status : null,
+    members : [],
+    bucketProblems : [],
+    transfers : undefined,
+    now : () => Date.now() + skew,
+    writes : false,
+    traffic : []
+};
 let skew = 0;
 /** @type {"live" | "broken" | "over"} */
 let stream = "broken";
@@ -88,6 +98,7 @@ function hear(event, answer) {
     store.status = answer.result;
     store.traffic.push({ at: heardAt, received: answer.result.received_bytes, sent: answer.result.sent_bytes });
     if (store.traffic.length > TRAFFIC_KEPT) store.traffic.shift();
+    surveyBuckets(store).then(tell);
   } else if (event === "members" && answer.result) {
     store.members = answer.result.members;
     const self = store.members.find((member) => member.self);
@@ -141,7 +152,14 @@ async function start() {
     return;
   }
   stop?.();
-  Object.assign(store, { status: null, members: [], transfers: undefined, writes: link.writes, traffic: [] }); // another link may see other things
+  Object.assign(store, {
+      status : null,
+      members : [],
+      bucketProblems : [],
+      transfers : undefined,
+      writes : link.writes,
+      traffic : []
+  }); // another link may see other things
   nav.hidden = false;
   stop = watch(hear, (now) => {
     stream = now;

@@ -231,14 +231,24 @@ static bool has_only_our_name(const struct background_summary *summary, const st
            strcmp(voter, cli_value_text(summary->info, "name")) == 0;
 }
 
-static void summarize_bucket(struct cli *cli, struct background_summary *summary,
-                             const struct cli_value *volume, const struct cli_value *state)
+static bool has_suspect_voter(const struct cli_value *state)
+{
+    CLI_EACH (voter, state, "voters")
+        if (strcmp(cli_value_text(voter, "state"), "suspect") == 0)
+            return true;
+    return false;
+}
+
+/* Returns how many voters can reach the bucket, or all of them if the node does not know. */
+static size_t summarize_bucket(struct cli *cli, struct background_summary *summary,
+                               const struct cli_value *volume, const struct cli_value *state)
 {
     const char *name = cli_value_label(volume, "name");
+    size_t ready = cli_value_count(state, "voters");
     struct cli_value *bucket = NULL;
 
-    /* The call would wait for an offline voter, if that voter is the one that writes to the bucket. */
-    if (count_online_voters(state) == cli_value_count(state, "voters"))
+    /* The call would wait for a suspect voter, if that voter is the one that writes to the bucket. */
+    if (2 * count_online_voters(state) > cli_value_count(state, "voters") && !has_suspect_voter(state))
         (void)cli_call_try(cli, "volume.bucket", FIELDS(cli_value_pick(volume, "name")), &bucket);
 
     /* A single voter has the only copy of the commits that it has not uploaded yet. */
@@ -246,12 +256,17 @@ static void summarize_bucket(struct cli *cli, struct background_summary *summary
         background_summary_add(&summary->only_here, "the latest commits to %s, which its bucket lacks", name);
 
     summary->bucket_volumes++;
-    if (cli_value_has(bucket, "error"))
-        background_summary_add(&summary->problems, "the bucket of %s: %s", name,
-                               cli_value_label(bucket, "error"));
-    else
+    if (!cli_value_has(bucket, "error"))
         summary->recoverable_volumes++;
+
+    CLI_EACH (problem, bucket, "problems")
+        background_summary_add(&summary->problems, "%s; %s", cli_value_label(problem, "text"),
+                               cli_value_label(problem, "remedy"));
+    if (cli_value_has(bucket, "ready_voters"))
+        ready = cli_value_number(bucket, "ready_voters");
+
     cli_value_destroy(&bucket);
+    return ready;
 }
 
 /* Nodes can have the same name, so the node must confirm that it is the only voter. */
@@ -289,19 +304,24 @@ static void summarize_volume(struct cli *cli, struct background_summary *summary
     }
 
     summary->volumes++;
+    if (cli_value_has(volume, "bucket")) {
+        const size_t ready = summarize_bucket(cli, summary, volume, state);
+        const size_t ready_spare = count_spare(ready, cli_value_count(state, "voters"));
+
+        if (spare > 0 && ready_spare == 0)
+            summary->unreached = cli_value_label(state, "name");
+        spare = MIN(spare, ready_spare);
+    } else if (is_only_here(cli, summary, volume)) {
+        summary->local_volumes++;
+        background_summary_add(&summary->only_here, "volume %s (%s)", cli_value_label(state, "name"),
+                               CLI_SIZE(cli_value_number(state, "size")));
+    }
+
     if (spare == 0 && cli_value_number(volume, "voters_wanted") < BACKGROUND_SUMMARY_REDUNDANT)
         summary->single = cli_value_label(state, "name");
     if (summary->weakest == NULL || spare < summary->failures) {
         summary->failures = spare;
         summary->weakest = cli_value_label(state, "name");
-    }
-
-    if (cli_value_has(volume, "bucket")) {
-        summarize_bucket(cli, summary, volume, state);
-    } else if (is_only_here(cli, summary, volume)) {
-        summary->local_volumes++;
-        background_summary_add(&summary->only_here, "volume %s (%s)", cli_value_label(state, "name"),
-                               CLI_SIZE(cli_value_number(state, "size")));
     }
 }
 
@@ -382,5 +402,6 @@ void background_summary_close(struct background_summary *summary)
     cli_value_destroy(&summary->losses);
     summary->degraded = NULL;
     summary->weakest = NULL;
+    summary->unreached = NULL;
     summary->single = NULL;
 }

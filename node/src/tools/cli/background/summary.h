@@ -34,6 +34,7 @@ struct background_summary {
     /* The fewest further voters that one of those volumes can lose without losing a commit or its quorum. */
     size_t failures;
     const char *weakest;     /* that volume; NULL if there is none */
+    const char *unreached;   /* a volume that survives no failure because voters lack its bucket, or NULL */
     size_t control_failures; /* the same number for the control log */
 
     size_t control_online;            /* the voters of the control log that are online */

@@ -79,6 +79,10 @@ static void describe_shortfall(const struct background_summary *summary, struct 
     if (summary->single != NULL)
         background_summary_add(topic, "0 node failures: volume %s is set to fewer than three copies",
                                summary->single);
+    else if (summary->unreached != NULL)
+        background_summary_add(
+            topic, "0 node failures: too few storage nodes are known to reach the bucket of volume %s",
+            summary->unreached);
     else if (!summary->has_offline_voter && has_enough_nodes)
         background_summary_add(
             topic, "0 node failures for now: the cluster is copying data to its %zu storage nodes",

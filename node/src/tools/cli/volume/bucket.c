@@ -73,6 +73,12 @@ static void print_status(const struct cli_value *status)
                cli_value_number(status, "lost_files"));
     print_text("archiver", status, "archiver");
     print_text("bucket error", status, "error");
+
+    /* The archiver's error would be repeated as the first problem. */
+    if (!cli_value_has(status, "error"))
+        CLI_EACH (problem, status, "problems")
+            printf("problem       %s; %s\n", cli_value_label(problem, "text"),
+                   cli_value_label(problem, "remedy"));
     print_counters(status);
 }
 

@@ -96,6 +96,23 @@ class Deploys(ServiceTest):
         weights.close()
         wait_for("the version stays after its last use", lambda: not os.path.exists(f"{used}/model/a"))
 
+    def test_restarts_do_not_extend_the_grace_period(self):
+        """No life of the node is as long as that period. A version with an open file stays nevertheless."""
+        self.begin_with("--deploy-grace", "4")
+        used = self.resolve()
+        self.enterContext(open(f"{used}/model/a", "rb"))
+        self.deploy(2)
+        unused = self.resolve()
+        self.deploy(3)
+
+        def is_gone_after_a_short_life():
+            time.sleep(3.5)
+            self.service.restart()
+            return os.path.basename(unused) in self.released()
+
+        wait_for("the unused version stays", is_gone_after_a_short_life)
+        self.assertEqual(self.load(used), [1, 1])
+
     def test_an_unchanged_file_keeps_only_the_version_in_which_it_was_opened(self):
         self.begin_with("--deploy-grace", "0")
         with open(f"{self.top}/same", "wb") as file:

@@ -2,6 +2,7 @@
 
 #include "fs/mount/calls/handles.h"
 #include "fs/mount/kernel/cache.h"
+#include "fs/mount/snapshot/idle.h"
 #include "fs/mount/snapshot/twins.h"
 
 #include "gossip/releases.h"
@@ -291,14 +292,19 @@ static struct kept_tree *find_kept(struct node_mount *mount, const struct replic
 }
 
 /* Without memory the tree has no record, and so does not expire yet. */
-static void renew(struct node_mount *mount, const struct replica_id *tree)
+static void set_used(struct node_mount *mount, const struct replica_id *tree, uint64_t used_ms)
 {
-    const struct kept_tree now = {.id = *tree, .used_ms = node_now_ms()};
+    const struct kept_tree now = {.id = *tree, .used_ms = used_ms};
     struct kept_tree *kept = find_kept(mount, tree);
     if (kept != NULL)
         *kept = now;
     else
         (void)replica_buffer_append(&mount->versions.kept, &now, sizeof now);
+}
+
+static void renew(struct node_mount *mount, const struct replica_id *tree)
+{
+    set_used(mount, tree, node_now_ms());
 }
 
 static void forget(struct node_mount *mount, struct kept_tree *kept)
@@ -420,7 +426,7 @@ static void drop_name(struct node_mount *mount, const char *name)
     replica_buffer_close(&root);
 }
 
-/* The time of a tree starts again after a restart, and while the mount still shows the tree. */
+/* The time of a tree starts again while the mount still shows the tree. */
 static bool has_expired(struct node_mount *mount, const struct replica_view *shown,
                         const struct replica_view *view)
 {
@@ -435,8 +441,12 @@ static bool has_expired(struct node_mount *mount, const struct replica_view *sho
     struct kept_tree *kept = find_kept(mount, &tree);
     if (kept == NULL)
         atomic_store(&mount->versions.is_used, true);
-    if (kept == NULL || replica_id_equal(&tree, &current))
+    if (replica_id_equal(&tree, &current))
         renew(mount, &tree);
+    else if (
+        kept ==
+        NULL) /* After a restart. It expires in the next pass at the earliest, when open files have renewed it. */
+        set_used(mount, &tree, mount_idle_load(view));
     else
         expired = node_now_ms() >= kept->used_ms + grace_ms(mount) &&
                   (!mount->passes || probe(kept, top, &drops_name));
@@ -467,6 +477,52 @@ static void on_closed(void *context, int code, const uint8_t *result, size_t n, 
     mounts_let_go(mount);
 }
 
+/* A tree that was used within the last pass counts as in use, so that an open file causes no write in each pass. */
+static uint64_t find_idle_since(struct node_mount *mount, const struct replica_view *view)
+{
+    const struct replica_id tree = tree_of(view);
+    uint64_t since_ms = MOUNT_IDLE_IN_USE;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct kept_tree *kept = find_kept(mount, &tree);
+    if (kept != NULL && !kept->was_mapped && node_now_ms() >= kept->used_ms + UNUSED_MS)
+        since_ms = kept->used_ms;
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return since_ms;
+}
+
+/* context: all mounts, because the edit may outlive its mount. */
+static int edit_idle(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct replica_id owner;
+    struct node_mount *mount = find_owner(view, &owner) ? mounts_find_view(context, &owner) : NULL;
+
+    if (mount != NULL)
+        mount_idle_save(view, find_idle_since(mount, view), log);
+    return 0;
+}
+
+/* The next pass repeats an edit that has failed. */
+static void on_idle_saved(void *context, int code, const uint8_t *result, size_t n, bool final)
+{
+    (void)context;
+    (void)code;
+    (void)result;
+    (void)n;
+    (void) final;
+}
+
+static void save_idle(struct node_mount *mount, const struct replica_view *view)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_EDIT,
+                                                .view = replica_view_info(view)->options.id,
+                                                .edit = edit_idle,
+                                                .context = mount->mounts};
+
+    if (!mount_idle_is_saved(view, find_idle_since(mount, view)))
+        node_request(mount->node, &request, on_idle_saved, NULL);
+}
+
 static void close_if_expired(struct node_mounts *mounts, const struct replica_view *view,
                              const struct replica_id *owner)
 {
@@ -476,8 +532,13 @@ static void close_if_expired(struct node_mounts *mounts, const struct replica_vi
     struct node_mount *mount = mounts_find_view(mounts, owner);
     const struct replica_id tree = tree_of(view);
     char name[HEX_SIZE + 1];
-    if (shown != NULL && (mount == NULL || mount->picture == NULL || !has_expired(mount, shown, view)))
+    if (shown != NULL && (mount == NULL || mount->picture == NULL))
         return;
+    if (shown != NULL && !has_expired(mount, shown, view)) {
+        save_idle(mount, view);
+        return;
+    }
+
     replica_id_format(&tree, name);
     node_log(NODE_LOG_INFO, "version_released", "path=\"%s\" name=@%s", mount == NULL ? "" : mount->path,
              name);

@@ -9,7 +9,7 @@
  *
  * Before a reload moves the mount to another tree, the node opens a fixed view of the old one. That view protects the tree
  * like any other view, and survives a restart. It is closed once nothing in it has been open for --deploy-grace, or at once if
- * no program has ever used these paths in the mount.
+ * no program has ever used these paths in the mount. The view records since when it is unused (idle.h), so a restart does not extend that time.
  *
  * The lookup of any other @TREE asks the voters for that release of the tag (gossip/releases.h), and opens such a view too.
  *

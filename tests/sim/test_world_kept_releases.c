@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 enum { VOTERS = 3, HEAD = VOTERS, WORKER, NODES };
-enum { FILE_SIZE = 20000, MINUTE_MS = 60000 };
+enum { FILE_SIZE = 20000, MINUTE_MS = 60000, LIFE_MS = 45000 };
 
 static struct test_three three;
 static struct replica_id trees[3];
@@ -150,12 +150,38 @@ static void the_release_of_a_dead_node_closes_and_later_expires(void **state)
     assert_int_equal(count_voters_with_data(0), 0);
 }
 
+static void restart_voters_often(size_t minutes)
+{
+    for (uint64_t ms = 0; ms < minutes * MINUTE_MS; ms += LIFE_MS) {
+        for (size_t node = 0; node < VOTERS; node++) {
+            world_node_crash(three.world, node, true);
+            world_node_boot(three.world, node);
+        }
+        world_run_for(three.world, LIFE_MS);
+    }
+}
+
+static void restarts_of_the_voters_neither_end_nor_extend_a_release(void **state)
+{
+    (void)state;
+    restart_voters_often(12);
+    assert_int_equal(count_voters_with_data(0), VOTERS);
+
+    world_node_crash(three.world, HEAD, true);
+    restart_voters_often(9);
+    assert_int_equal(count_voters_with_data(0), VOTERS);
+    restart_voters_often(3);
+    assert_int_equal(count_voters_with_data(0), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_kept_release_outlasts_the_retention, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_release_opens_only_under_its_own_tag, set_up, tear_down),
         cmocka_unit_test_setup_teardown(the_release_of_a_dead_node_closes_and_later_expires, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(restarts_of_the_voters_neither_end_nor_extend_a_release, set_up,
                                         tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -12,6 +12,7 @@
 
 #define LIVE_TICKS (3 * RELEASE_RENEW_TICKS) /* A silent keeper's releases can be opened for so long, */
 #define TERM_TICKS 600                       /* and are kept for so long, in case it returns. */
+#define SAVE_TICKS 4 /* A restart forgets less than this of the time without a report. */
 #define KEY_PREFIX "Ok"
 
 struct release_keeper {
@@ -28,6 +29,11 @@ struct kept_release {
     bool is_final; /* The tag has moved. Until then the place advances, so that it keeps no deleted tags. */
     struct release_keeper *keepers; /* at most one for each member */
     size_t n, capacity;
+
+    /* For so long, only the unknown keepers from before a restart have kept it. This adds up over restarts, because a voter that
+     * restarts within each term would otherwise keep every release forever. */
+    uint64_t unclaimed_ticks;
+    uint64_t saved_ticks; /* that number in the record */
 };
 
 static void code_kept(struct replica_codec *c, struct kept_release *kept)
@@ -36,6 +42,8 @@ static void code_kept(struct replica_codec *c, struct kept_release *kept)
     replica_codec_id(c, &kept->volume);
     replica_release_code(c, &kept->release);
     replica_codec_uint(c, &kept->seq, UINT64_MAX);
+    if (replica_codec_has_more(c, kept->saved_ticks > 0))
+        replica_codec_uint(c, &kept->saved_ticks, UINT64_MAX);
     replica_codec_end(c);
 }
 
@@ -123,11 +131,24 @@ int quorum_release_take_list(struct gossip_quorum *quorum, const struct replica_
     return rv;
 }
 
+static void count_unclaimed(struct kept_release *kept)
+{
+    if (kept->n == 1 && replica_id_is_zero(&kept->keepers[0].store))
+        kept->unclaimed_ticks++;
+    else
+        kept->unclaimed_ticks = 0;
+
+    if (kept->unclaimed_ticks > TERM_TICKS)
+        kept->n = 0;
+}
+
 static int load_kept(struct gossip_quorum *quorum, const uint8_t *value, size_t n)
 {
     struct kept_release model = {.seq = 0};
     if (REPLICA_DECODE(value, n, code_kept, &model) != 0)
         return REPLICA_E_CORRUPT;
+    model.unclaimed_ticks = model.saved_ticks;
+
     const struct attached_volume *attached = attached_volume_find(quorum->table, &model.volume);
     const int rv = attached == NULL ? 0 : replica_release_keep_place(attached->volume, model.seq);
     return rv != 0 ? rv : add_keeper(quorum, &model, &(struct replica_id){{0}});
@@ -153,8 +174,11 @@ static int review_kept(struct gossip_quorum *quorum, struct kept_release *kept, 
         replica_release_drop_place(attached->volume, kept->seq);
         rv = seq == 0 ? 0 : replica_release_keep_place(attached->volume, seq);
     }
-    if (seq != kept->seq) {
+
+    const bool is_count_stale = kept->unclaimed_ticks / SAVE_TICKS != kept->saved_ticks / SAVE_TICKS;
+    if (seq != kept->seq || is_count_stale) {
         kept->seq = seq;
+        kept->saved_ticks = kept->unclaimed_ticks;
         write_kept(kept, update);
     }
     if (seq == 0)
@@ -170,6 +194,8 @@ static int tick_releases(struct gossip_quorum *quorum, struct gossip_update *upd
         releases->ticks++;
         releases->is_review_due = true;
         releases->is_report_due |= releases->reports.n > 0;
+        REPLICA_LIST_EACH (struct kept_release, kept, &releases->kept, link)
+            count_unclaimed(kept);
     }
     int rv = releases->is_report_due ? quorum_release_report(quorum, update) : 0;
     if (releases->kept.n + releases->reports.n > 0)

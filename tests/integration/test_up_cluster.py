@@ -128,7 +128,7 @@ class DeletedBucket(MachineTest):
 
         self.delete_bucket()
         node.cli("mkdir", "lost", "d")
-        remora.wait_for(read_status, lambda: b"the bucket of lost" in read_status())
+        remora.wait_for(read_status, lambda: b"cannot archive volume lost" in read_status())
         self.assertIn(b"1 volume can be recovered", read_status())
 
 

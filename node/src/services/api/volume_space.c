@@ -289,9 +289,7 @@ static void reply_with_buckets(struct api_call *call, const struct space *space)
         api_pack_cstr(&call->result, NULL,
                       "some nodes did not answer; the data that their views hold counts as history");
     if (lacks_bucket)
-        api_pack_cstr(
-            &call->result, NULL,
-            "the volume's bucket is left out; ask one of the voters that `remora volume info` lists");
+        api_pack_cstr(&call->result, NULL, "the volume's bucket is left out; ask one of its storage nodes");
     if (space->has_more_drafts)
         api_pack_cstr(&call->result, NULL, "a view has too many uncommitted files to count them all");
     api_pack_end(&call->result);

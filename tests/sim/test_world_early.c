@@ -225,6 +225,9 @@ static void a_commit_awaits_the_spans_in_flight(void **state)
 {
     (void)state;
     begin(TO_BUCKET, 9);
+
+    /* At the usual rate, five chunks take as long as a URL lasts here, and may be sent again. */
+    world_link_set_bandwidth(world, WRITER, 2 * LINK, 2 * LINK);
     write_early(500);
     (void)commit(SIZE + MIB);
     assert_int_equal(world_bucket_traffic(world, WRITER).sent_bytes / MIB, 5);

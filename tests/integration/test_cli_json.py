@@ -48,7 +48,7 @@ class Json(unittest.TestCase):
         os.symlink("a", os.path.join(local, "link"))
         self.expect(["version"], "version")
         self.expect(["file", "kind", "id"], "keygen", os.path.join(self.at, "key"))
-        self.assertIsInstance(self.expect(["store", "name", "version", "cluster", "waiting", "endpoint", "data", "data_device", "data_inode", "mount_namespace", "mounting", "key_file", "revoked", "pid", "generation",
+        self.assertIsInstance(self.expect(["store", "name", "version", "cluster", "waiting", "endpoint", "data", "data_device", "data_inode", "mount_namespace", "mounting", "key_file", "revoked", "exclusion", "pid", "generation",
                                            "grace_period", "features"], "wait")["pid"], int)
         self.expect(VOLUME, "volume", "create", "v")
         self.expect(VOLUME, "volume", "create", "v", "--if-missing")

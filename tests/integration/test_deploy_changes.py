@@ -150,7 +150,7 @@ class Deploys(Following):
         self.create("off", LAYERED)
         self.check_linked_sub_path("--follow=warm")
 
-    def test_warming_follows_new_links_to_files_that_the_server_never_had(self):
+    def test_warming_follows_new_links_to_files_that_the_server_lacks(self):
         self.create()
         data = {path: random.randbytes(SIZE) for path in ("v1/weights", "blobs/nested", "blobs/direct", "v2/weights")}
         for path, content in {**data, "blobs/unused": random.randbytes(10 * SIZE)}.items():
@@ -158,6 +158,8 @@ class Deploys(Following):
         for path, target in {"latest": "v2", "v1/nested": "../blobs/nested", "v1/cycle": ".", "v1/loop": "loop", "v1/out": "/", "v1/none": "x"}.items():
             self.link("symbolic", path, target)
         top = self.serve("--follow=warm")
+        self.await_state(top, "current")
+        self.cache.cli("evict", self.v)
         before = self.received()
         self.link("symbolic", "latest", "v1")
         self.link("symbolic", "direct", "blobs/direct")

@@ -66,7 +66,7 @@ LIMITS = {
     "API connections": "NODE_API_CONNECTIONS_MAX; descriptors.NO_APPS / 16",
     "mounts per node": "NODE_MOUNTS_MAX; 1 / descriptors.MOUNTS_SHARE",
     "writable or uncommitted files that are open in mounts": "1 / descriptors.PLACES_SHARE; NODE_PLACES_MAX",
-    "other open files that keep a descriptor in the node": "READER_HANDLES_MAX; 1 / READER_HANDLES_SHARE",
+    "other open files that keep a descriptor in the node": "READER_HANDLES_MAX; 1 / KEPT_HANDLES_SHARE",
     "descriptors in unread responses, per connection": "1 / descriptors.UNREAD_SHARE",
     "descriptors that uncommitted files never take": "1 / disk_posix.RESERVED_SHARE",
     "concurrent calls per connection": "API_BUSY_MAX; API_BUSY_BYTES_MAX",
@@ -132,7 +132,7 @@ UNCHECKED = [
     "streaming 10 GiB through a 1 GiB cache", "eviction: each cached file, or each unit of a large file",
     "a busy node, as the buffers and caches of its two databases fill. Every two minutes, the node compacts small databases and returns "
     "free memory to the kernel",
-    "a voter that prepares metadata for new nodes", "each inbound connection",
+    "a voter that prepares metadata for new nodes", "each inbound connection", "traces of starts",
     "250 local clients that request as much as they can and read no responses",
     # node_resources_budget computes these limits.
     "bulk connections: 1 MiB inbound, 1.5 MiB outbound", "data channel: send queues",

@@ -54,7 +54,7 @@ class Trouble(unittest.TestCase):
         with alone() as (node, top):
             traced = subprocess.run(["strace", "-e", "trace=%file", REMORA, "umount", top, "--socket", node.socket],
                                     env={**os.environ, "ASAN_OPTIONS": "detect_leaks=0"}, capture_output=True, text=True, check=True)
-            self.assertIn("/proc/self/mounts", traced.stderr)
+            self.assertIn("/proc/self/mountinfo", traced.stderr)
             self.assertEqual([line for line in traced.stderr.splitlines() if top in line and not line.startswith("execve")], [])
 
     def test_a_node_is_killed_under_load(self):

@@ -191,7 +191,7 @@ class Mountd(unittest.TestCase):
     def test_requests(self) -> None:
         kinds = {"any": "HOLD DROP CLEAR UNREGISTER", "mount": "MOUNT", "bind": "BIND", "unmount, or raise the read-ahead": "UNMOUNT TUNE",
                  "get mounts back": "HELLO GET", "look up a path": "LOOKUP", "examine a closing thread": "CLOSER",
-                 "run a notifier": "NOTIFIER", "register a file": "REGISTER"}
+                 "examine an interrupted thread": "SIGNALS", "run a notifier": "NOTIFIER", "register a file": "REGISTER"}
         listed = dict(table("mountd.md", "Security"))
         self.assertCountEqual(listed, kinds)
         self.assertCountEqual([*" ".join(kinds.values()).split(), "KINDS"],

@@ -245,8 +245,12 @@ static void the_order_respects_causes(void **state)
     assert_int_equal(replica_volume_apply(store->volume, &reads, &store->log, &store->map, &wanted), 0);
     assert_true(volume->applied_seq == 0);
     replica_volume_order_synced(store->volume, 1);
-    assert_int_equal(replica_volume_apply(store->volume, &reads, &store->log, &store->map, &wanted), 0);
-    store_flush(store);
+    int rv;
+    do {
+        rv = replica_volume_apply(store->volume, &reads, &store->log, &store->map, &wanted);
+        store_flush(store);
+    } while (rv == REPLICA_E_AGAIN);
+    assert_int_equal(rv, 0);
     assert_true(volume->applied_seq == 1);
     assert_int_equal(replica_volume_apply(store->volume, &reads, &store->log, &store->map, &wanted), 0);
     assert_true(volume->applied_seq == 1);

@@ -306,20 +306,23 @@ static void a_large_directory_moves_in_one_step_until_half_of_the_grafts_are_use
 {
     struct fixture *fixture = *state;
     struct replica_view *view = open_view(fixture, 1, "", 0);
-    const char *const names[] = {"from", "to"};
     unsigned moves = 0;
-    char name[32];
+    char name[32], next[32];
 
-    assert_int_equal(mkdir_at(fixture, view, "from"), 0);
+    assert_int_equal(mkdir_at(fixture, view, "0"), 0);
     for (unsigned i = 0; i <= 2000; i++) {
-        snprintf(name, sizeof name, "from/%u", i);
+        snprintf(name, sizeof name, "0/%u", i);
         assert_int_equal(put(fixture, view, name, "x"), 0);
     }
 
-    while (done(fixture,
-                replica_view_rename(view, support_path(names[moves % 2]), support_path(names[1 - moves % 2]),
-                                    250 /* as a mount */, &fixture->log)) == 0)
-        moves++;
+    /* Each move has a new name, because the estimate of a size counts the records of a former name again. */
+    for (;; moves++) {
+        snprintf(name, sizeof name, "%u", moves);
+        snprintf(next, sizeof next, "%u", moves + 1);
+        if (done(fixture, replica_view_rename(view, support_path(name), support_path(next),
+                                              250 /* as a mount */, &fixture->log)) != 0)
+            break;
+    }
     assert_int_equal(moves, 17 /* with two of the 64 grafts each */);
 }
 

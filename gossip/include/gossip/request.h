@@ -99,7 +99,7 @@ struct gossip_peer_request {
     struct gossip_group_call group; /* COMMIT */
     /* COMMIT: if not NULL, this finished list is committed (borrowed for the step). The view must have no uncommitted
      * changes, and shows the result only after a reload. The caller keeps the file data that the ops reference from
-     * being deleted, for example with an open view that shows it. Only the module bucket commits a list without a view, in `volume` */
+     * being deleted, for example with an open view that shows it. Only a voter's own modules commit a list without a view, in `volume`. */
     const struct replica_op_list *ops;
     /* COMMIT: if not NULL, the commit happens only if these conditions hold (replica/condition.h; borrowed for the step).
      * Requests that share a commit share their conditions. */

@@ -86,8 +86,8 @@ struct replica_totals {
         uint64_t inodes;
         uint8_t state_hash[REPLICA_HASH_SIZE];
     } trees;
-    /* What a quota counts (replica/quota.h). replica_totals_code leaves it out too. If the totals come from a
-     * checkpoint without it, they are uncounted, and `usage` holds only the changes since, modulo 2^64. */
+    /* What a quota counts (replica/quota.h). replica_totals_code leaves it out too. While the totals are
+     * uncounted, `usage` is an estimate, modulo 2^64. */
     uint64_t usage;
     bool is_uncounted;
 };

@@ -15,8 +15,12 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
 
 #include <errno.h>
+
+/* The count in a reply has 32 bits, and older kernels ask for any length. Programs repeat the call for the rest. */
+#define COPY_SIZE_MAX ((size_t)1 << 30)
 
 /* The new draft has the bytes from its start, so nothing is left to do once the file has it. */
 static int await_draft(struct mount_change *change)
@@ -81,6 +85,7 @@ void mount_copy_on_copy_file_range(fuse_req_t req, fuse_ino_t source_number, off
     size_t read_n;
     (void)source_info;
     (void)flags;
+    n = replica_min(n, COPY_SIZE_MAX);
 
     /* A shared mount merges the writes of several nodes, so it needs their bytes. After ENOSYS the kernel no longer asks. */
     if (mount->options.shared) {

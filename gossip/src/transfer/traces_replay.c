@@ -74,7 +74,8 @@ bool traces_replay_follow(const struct traces *traces, struct traces_start *star
         return true;
     }
 
-    /* Either the replay lacks credit, as after a wrong trace, or the program has jumped within this one. */
+    /* Either the replay lacks credit, as after a wrong trace, or the program has jumped within this one. The replay goes
+     * on from here, also if that is backwards. A jump counts as unforeseen, because the trace has the wrong order. */
     const bool was_due = is_due(held, read);
     held->next = position_after(held->trace, read);
     if (was_due)

@@ -122,7 +122,7 @@ static int count_grafted(const struct counting *counting, struct view_graft *gra
 /* The generations in which a path's records replace each other. A graft over the path begins a new span, because it has taken
  * the earlier file elsewhere, where that still counts. */
 struct span {
-    uint64_t low, high;
+    uint64_t low, high;       /* both inclusive, unlike the floor of view_record_newest */
     struct view_graft *graft; /* It lies beneath the span. NULL: the applied state does. */
 };
 

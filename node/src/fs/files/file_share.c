@@ -79,7 +79,8 @@ int file_share_make(struct file_version *target, struct file_version *source, ui
     if (target_size > offset + n)
         return REPLICA_E_REFUSED;
 
-    /* The source's next write begins a new draft, and so does not reach the copy. */
+    /* The source's next write begins a new draft, and so does not reach the copy. After a refusal below, that new
+     * draft is the only cost of the seal. */
     if (source->source == FILE_DRAFT && (rv = replica_draft_seal(source->draft)) != 0)
         return rv;
     rv = stop_writes(source, &source_size);

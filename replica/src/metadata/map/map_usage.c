@@ -363,6 +363,9 @@ static int review_target(struct map_usage_review *review, const struct replica_m
     /* A correction can be negative. The sum is right modulo 2^64. */
     *usage += (after.shown_usage - after.live_usage) - (before.shown_usage - before.live_usage);
     review->has_nameless |= after.is_nameless;
+
+    /* The object's names appear or disappear with its entry, although the commit has no op for them. Finding them all would
+     * take as long as a new count. */
     review->needs_count |= before.is_entryless || after.is_entryless;
 
     /* A directory that stays live keeps all those above it shown, whatever happens below it. */

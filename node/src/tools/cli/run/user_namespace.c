@@ -1,7 +1,9 @@
 /* Runs meet at an empty file in /dev/shm, which all programs that share memory have in common. Each run holds a
  * read lock on one byte, whose offset tells the number of its descriptor of the namespace. The kernel names the
  * holder of a lock and drops the lock with it, so nothing can become stale. Byte 0 is a mutex, because the ranks of
- * a job start at the same moment. */
+ * a job start at the same moment.
+ *
+ * A user's runs can inspect each other then, as that user's processes can outside of any run. */
 #include "tools/cli/run/user_namespace.h"
 
 #include <errno.h>

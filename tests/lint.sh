@@ -10,7 +10,7 @@
 #   names       names.py: does the name of a function lead to its file?
 #   messages    messages.py: does each message between nodes have a reference encoding?
 #   pages       references.py: is what names a page, a heading or a source right?
-#   manual      manual.py: is each guide short and listed, and does each guarantee name its tests?
+#   manual      manual.py: is each guide short and listed, does each guarantee name its tests, and are the tables of tables.py current?
 #   terms       terms.py: do the user docs, the help and the messages use the field's standard terms?
 #   figures     bench/report.py: do the README and the performance page show the saved results?
 #

@@ -1,10 +1,12 @@
 """A user reads the README, the concepts and one guide. Checks that these stay short, that the index lists each page, that each
-guarantee has tests, and that only the pages on upgrades speak of old releases.
+guarantee has tests, that only the pages on upgrades speak of old releases, and that the generated tables are current.
 usage: manual.py   prints the problems, and fails if there are any"""
 import pathlib
 import re
 import sys
 from collections.abc import Iterator
+
+import tables
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 WORDS_MAX = 4000  # as `wc -w` counts them, with code and tables
@@ -33,6 +35,8 @@ def problems() -> Iterator[str]:
         found = OLD_RELEASE.search(page.read_text(encoding="utf-8"))
         if found and page.name not in ("upgrades.md", "rollback.md", "old-releases.md"):
             yield f'{page.relative_to(ROOT)}: "{found[0]}" belongs in the upgrade guide or in old-releases.md; this page describes the current release'
+    for path in tables.outdated():
+        yield f"{path}: a generated table differs from its source; change only the source, and run `python3 tests/tables.py`"
 
 if __name__ == "__main__":
     sys.exit("\n".join(problems()) or 0)

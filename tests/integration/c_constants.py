@@ -1,10 +1,9 @@
 """Reads the values of constants from the C sources."""
 import functools
+import pathlib
 import re
 
-import guides
-
-ROOT = guides.DOCS.parent
+ROOT = pathlib.Path(__file__).resolve().parents[2]
 
 
 @functools.cache

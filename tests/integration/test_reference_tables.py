@@ -1,5 +1,5 @@
-"""The tables in docs/reference and the chart's schema agree with the program. test_logs.py compares the log events, and
-test_reference_limits.py compares the limits."""
+"""The handwritten tables in docs/reference agree with the program. test_logs.py compares the log events, and tests/tables.py generates
+the settings, metrics and limits."""
 import json
 import re
 import unittest
@@ -48,22 +48,8 @@ def names(page: str, heading: str) -> set[str]:
 
 
 class Tables(unittest.TestCase):
-    def settings(self) -> dict[str, tuple[str, str]]:
-        """The variable and the help of each flag."""
-        found = re.findall(r"^  --([a-z0-9-]+)(.*)\n +(REMORA_\w+)", remora.run("node", "--help").stdout.decode(), re.M)
-        return {name: (variable, text) for name, text, variable in found}
-
-    def test_settings_with_their_variables_and_numeric_defaults(self) -> None:
-        listed = {row[0].strip("`-").split()[0]: row for row in rows("settings.md", "Node settings")}
-        self.assertEqual(set(listed), set(self.settings()))
-        for name, (variable, text) in self.settings().items():
-            self.assertEqual(listed[name][1], variable)
-            if default := re.search(r"default:? (\d\w*)", text):
-                self.assertRegex(listed[name][2], rf"^{default[1]}\b", name)
-
-    def test_the_settings_that_the_chart_accepts(self) -> None:
+    def test_each_node_of_the_chart_accepts_the_generated_list_of_settings(self) -> None:
         schema = json.loads(read("node/helm/values.schema.json"))
-        self.assertEqual(set(schema["definitions"]["settings"]["propertyNames"]["enum"]), set(self.settings()))
         for part in "voters", "csi", "sidecar":
             self.assertEqual(schema["properties"][part]["properties"]["settings"], {"$ref": "#/definitions/settings"})
 
@@ -73,10 +59,6 @@ class Tables(unittest.TestCase):
 
     def test_error_symbols(self) -> None:
         self.assertEqual(names("api.md", "Errors"), set(re.findall(r" X\(([A-Z]+),", read("replica/include/replica/error.h"))))
-
-    def test_metrics(self) -> None:
-        found = re.findall(r'"remora_([a-z_%]+)["{]', read("node/src/**/*.c"))
-        self.assertEqual(names("monitoring.md", "Metrics"), {name.replace("%s", what) for name in found for what in ("commit", "reload")})
 
     def test_exit_codes(self) -> None:
         listed = {int(code): meaning for code, meaning in table("cli.md", "Exit codes")}

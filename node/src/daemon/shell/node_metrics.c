@@ -1,5 +1,5 @@
-/* What --metrics serves: figures in Prometheus' text format, made when somebody asks. docs/reference/monitoring.md
- * lists them.
+/* What --metrics serves: figures in Prometheus' text format, made when somebody asks. tests/tables.py copies
+ * their names and help texts into docs/reference/monitoring.md.
  *
  * Labels are bounded: nothing is said of single files, peers or clients, and of single volumes only while
  * there are few. */
@@ -95,13 +95,11 @@ void node_metrics_add_outcome(struct node_outcomes *outcomes, int code, uint64_t
     }
 }
 
-static void write_outcomes(struct replica_buffer *page, const char *what,
-                           const struct node_outcomes *outcomes)
+static void write_latency(struct replica_buffer *page, const char *name, const char *help,
+                          const struct node_outcomes *outcomes)
 {
-    char name[64];
     uint64_t count = 0;
-    snprintf(name, sizeof name, "remora_%s_duration_seconds", what);
-    begin_family(page, name, "histogram", "Latency of successful calls, as seen by the caller.");
+    begin_family(page, name, "histogram", help);
     for (size_t i = 0; i < NODE_TIMES_N; i++) {
         count += outcomes->times[i];
         if (TIMES_US[i] == UINT64_MAX)
@@ -112,8 +110,12 @@ static void write_outcomes(struct replica_buffer *page, const char *what,
     }
     say(page, "%s_sum %.6f\n%s_count %llu\n", name, (double)outcomes->sum_us / 1e6, name,
         (unsigned long long)count);
-    snprintf(name, sizeof name, "remora_%s_failures_total", what);
-    begin_family(page, name, "counter", "Failed calls, by reason.");
+}
+
+static void write_failures(struct replica_buffer *page, const char *name, const char *help,
+                           const struct node_outcomes *outcomes)
+{
+    begin_family(page, name, "counter", help);
     for (size_t i = 0; i < NODE_FAILURES_N; i++)
         say(page, "%s{reason=\"%s\"} %llu\n", name, FAILURES[i], (unsigned long long)outcomes->failures[i]);
 }
@@ -128,7 +130,7 @@ static void write_members(struct replica_buffer *page, const struct gossip_membe
     while (gossip_member_next(member, &cursor, &record))
         counts[record.state]++;
     begin_family(page, "remora_members", "gauge",
-                 "Cluster members by state, as seen by this node and including it.");
+                 "Cluster members, including this node, that it sees as alive, suspect, dead or left.");
     for (size_t i = 0; i <= GOSSIP_MEMBER_LEFT; i++)
         say(page, "remora_members{state=\"%s\"} %zu\n", STATES[i], counts[i]);
 }
@@ -141,7 +143,7 @@ static void write_voter_stores(struct replica_buffer *page, const struct gossip_
         counts[record.store_state] +=
             (record.roles & GOSSIP_MEMBER_VOTE) != 0 && gossip_member_is_alive(member, &record.store);
     begin_family(page, "remora_voter_stores", "gauge",
-                 "Live storage nodes by the state of their store, as seen by this node.");
+                 "Live storage nodes whose store this node sees as ok, full or failed.");
     for (enum gossip_store_state state = 0; state <= GOSSIP_STORE_FAILED; state++)
         say(page, "remora_voter_stores{state=\"%s\"} %zu\n", gossip_member_store_state_name(state),
             counts[state]);
@@ -153,7 +155,7 @@ static void write_cluster(struct replica_buffer *page, const struct node *node)
     struct gossip_control_status status;
     char waiting[NODE_STANDING_TEXT];
     gossip_control_status(control, &status);
-    begin_family(page, "remora_build_info", "gauge", "The running version of Remora.");
+    begin_family(page, "remora_build_info", "gauge", "Always 1, with the running version of Remora.");
     say(page, "remora_build_info{version=\"%s\"} 1\n", REMORA_VERSION);
     node_metrics_gauge(page, "remora_ready", "1 once the node is in a cluster.",
                        node_standing_describe(node, waiting)[0] == '\0');
@@ -405,18 +407,20 @@ static void write_transfers(struct replica_buffer *page, const struct node *node
     size_t stalls[GOSSIP_STALL_N];
     node_transport_stats(node->transport, &transport);
     gossip_swarm_status(gossip_peer_swarm(node->peer), &swarm);
-    begin_family(page, "remora_fetches", "gauge", "Files that this node is fetching.");
+    begin_family(page, "remora_fetches", "gauge",
+                 "Files that this node is fetching: active, waiting or stalled.");
     say(page, "remora_fetches{state=\"active\"} %zu\nremora_fetches{state=\"waiting\"} %zu\n", swarm.fetches,
         swarm.waiting);
     say(page, "remora_fetches{state=\"stalled\"} %zu\n", swarm.stalled);
     gossip_swarm_report_stalls(gossip_peer_swarm(node->peer), node_now_ms(), stalls);
     begin_family(page, "remora_stalled_fetches", "gauge",
-                 "Stalled fetches, by cause; `remora cluster transfers` lists them.");
+                 "Stalled fetches, by cause: `credit`, `disk`, `hash`, `no holder` or `unreachable`. "
+                 "`remora cluster transfers` lists them.");
     for (int cause = GOSSIP_STALL_NONE + 1; cause < GOSSIP_STALL_N; cause++)
         say(page, "remora_stalled_fetches{cause=\"%s\"} %zu\n",
             gossip_swarm_report_cause((enum gossip_swarm_stall)cause), stalls[cause]);
-    node_metrics_counter(page, "remora_contents_received_bytes_total", "File data received and verified.",
-                         swarm.received_bytes);
+    node_metrics_counter(page, "remora_contents_received_bytes_total",
+                         "File data received from any source and verified.", swarm.received_bytes);
     node_metrics_counter(page, "remora_contents_sent_bytes_total", "File data sent to peers.",
                          swarm.sent_bytes);
     node_metrics_counter(page, "remora_contents_duplicate_bytes_total",
@@ -508,14 +512,15 @@ static void write_process(struct replica_buffer *page, const struct node_store *
 static void write_bucket_requests(struct replica_buffer *page, const struct node *node)
 {
     const struct node_bucket_counters *counters = node_orders_counters(node, NULL);
-    begin_family(page, "remora_bucket_requests_total", "counter", "Requests to buckets, including retries.");
+    begin_family(page, "remora_bucket_requests_total", "counter",
+                 "Requests to buckets, including retries: get, put, head, list, delete or copy.");
     for (enum node_bucket_operation i = 0; i < NODE_BUCKET_OPERATIONS_N; i++)
         say(page, "remora_bucket_requests_total{operation=\"%s\"} %llu\n",
             node_bucket_counters_operation_name(i), (unsigned long long)counters->requests[i]);
-    node_metrics_counter(page, "remora_bucket_retries_total", "Requests that repeated a failed one.",
-                         counters->retries);
+    node_metrics_counter(page, "remora_bucket_retries_total",
+                         "Requests to buckets that repeated a failed one.", counters->retries);
     begin_family(page, "remora_bucket_errors_total", "counter",
-                 "Operations that failed after their retries.");
+                 "Operations on buckets that failed after their retries.");
     for (enum s3_cause i = S3_OK + 1; i < S3_CAUSES_N; i++)
         if (i != S3_E_CANCELLED)
             say(page, "remora_bucket_errors_total{cause=\"%s\"} %llu\n", s3_error_name(i),
@@ -530,12 +535,19 @@ void node_metrics_write(void *context, struct replica_buffer *page)
 {
     struct node *node = context;
     write_cluster(page, node);
-    write_outcomes(page, "commit", &node->commits);
+    write_latency(page, "remora_commit_duration_seconds",
+                  "Latency of successful commits through this node, without group commits.", &node->commits);
+    write_failures(page, "remora_commit_failures_total",
+                   "Failed commits, by reason: unavailable, indeterminate, no_space or other.",
+                   &node->commits);
     node_metrics_counter(
         page, "remora_lost_versions_total",
         "Paths at which a commit of this node conflicted with another writer, and a version was lost.",
         node->lost_total);
-    write_outcomes(page, "reload", &node->reloads);
+    write_latency(page, "remora_reload_duration_seconds", "Latency of successful reloads through this node.",
+                  &node->reloads);
+    write_failures(page, "remora_reload_failures_total", "Failed reloads, by the same reasons as commits.",
+                   &node->reloads);
     node_locks_write_metrics(node, page);
     write_volumes(page, node);
     write_archives(page, node);

@@ -1,4 +1,13 @@
-"""`remora bench`: what it measures, what it says when it cannot, and the bounds on what it uses."""
+"""`remora bench`: what it measures, what it says when it cannot, and the bounds on what it uses.
+
+    receive, send        Test data crosses the bulk channel with the connections, encryption and rate limits of a transfer. The
+                         receiver counts it after a warm-up. The round trip is the median of 15 control messages.
+    hashing, encryption  The code of transfers runs on one core, and then on all CPUs that the node may use.
+    mount                Data passes through a file in memory, as an estimate for a mount without passthrough.
+    disk write           4 to 16 threads each write a nameless file in the store's file system, and sync it. Together they take at
+                         most 16 GiB (64 MiB on tmpfs), a quarter of the usable free space, and a quarter of the node's size limit.
+    disk read            The threads read their files back without the page cache. Caches in the device still apply.
+"""
 # Labels: gate
 import contextlib
 import json

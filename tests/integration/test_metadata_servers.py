@@ -1,6 +1,9 @@
 """Gives the same absent, late and refusing metadata servers to Remora, google-auth and azure-identity, and compares the
 identities that they end up with. Every server is a mock on loopback, which the environment names.
 
+A server that accepts no connection counts as late if a variable names it, and Google's also in a pod or on a machine of Google
+Cloud. After the retries it counts as absent, unless this is such a machine or the server has issued a token before.
+
 The clients pause for up to 75 s between their attempts, so all cases of a cloud run at once."""
 # Labels: gate
 import concurrent.futures

@@ -1,4 +1,6 @@
-"""Directories on shares that hang, fail, change during a read, or that some nodes lack."""
+"""Directories on shares that hang, fail, change during a read, or that some nodes lack.
+
+If a FUSE server hangs in the middle of a request, Linux keeps a stopped node's process until that server answers or is killed."""
 # Labels: gate
 import concurrent.futures
 import contextlib

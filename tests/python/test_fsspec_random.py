@@ -4,6 +4,10 @@ After each call, Remora's result or exception and its committed tree must equal 
 disagree on many calls, so either one is accepted. `deviation` lists where Remora may differ from both, and
 `moves_badly` is checked regardless of the references. Before each call, both references are reset to Remora's tree.
 
+`mv` removes only what has arrived at the destination. Moving a path to itself has no effect. Moving a directory into itself,
+or moving or copying different files to one path, raises Invalid. fsspec 2022.11 merges a directory into an existing
+destination directory, while current versions put it inside.
+
     REMORA_SEED=S               the first seed; each program has its own seed, and a failure prints it
     REMORA_FSSPEC_SECONDS=3600  run programs for this long, instead of a fixed number
 """

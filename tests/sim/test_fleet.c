@@ -87,7 +87,8 @@ static void hundreds_of_writers_take_little_longer_than_one(void **state)
                                  large = make_checkpoint(9537 /* MiB */);
     (void)state;
 
-    assert_in_range(commit(small, 256 /* writers */), 0, commit(small, 1 /* writer */) * 25 / 10);
+    /* The voters' event loops limit small shards. A multiple of one writer's time would fail when only that improves. */
+    assert_in_range(commit(small, 256 /* writers */), 0, 995 /* ms, or about 6 shards on one link */);
     assert_in_range(commit(large, 128 /* writers */), 0, commit(large, 1 /* writer */) * 15 / 10);
 }
 

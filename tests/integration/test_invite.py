@@ -56,7 +56,7 @@ class Growth(Fleet):
         cache.boot()
         self.assertIn("third", cache.sh(f"remora up; remora ls runs {PATIENT}"))
 
-        revoke = "remora key revoke " + for_caches.split()[3]
+        revoke = "remora key revoke " + for_caches.split()[1]
         self.assertIn("--from", second.sh(revoke, check=7))
         second.sh(f"umask 077; echo '{backup}' >saved.key")
         second.wait_for(f"{revoke} --from saved.key")

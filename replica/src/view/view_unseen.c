@@ -123,6 +123,9 @@ static void note_parent(struct replica_view *view, struct replica_path path)
         add_note(view, &view->unseen.notes, NOTE_FILLED, parent, &NO_STAMP);
 }
 
+static void drop_earlier(struct replica_unseen *unseen, const struct replica_id *view, enum note_kind kind,
+                         struct replica_path directory);
+
 /* Ops are sorted by parent, so a directory comes before its contents. These need no notes if the directory is new or gone. */
 void view_unseen_note(struct replica_view *view, const struct replica_target_name *name,
                       const struct view_record *record, const struct replica_stamp *base)
@@ -136,6 +139,11 @@ void view_unseen_note(struct replica_view *view, const struct replica_target_nam
         note_parent(view, name->path);
     if (record->entry.kind != REPLICA_KIND_DIRECTORY || name->path.size == 0)
         return;
+
+    /* The directory is the view's own again. A rename keeps its old mtime, so it would pass for another writer's. */
+    if (!record->tombstone && view->views->unseen != NULL)
+        drop_earlier(view->views->unseen, &view->info.options.id, NOTE_PRIVATE, name->path);
+
     if (record->tombstone || is_new)
         (void)replica_path_set_add(&unseen->whole, name->path);
     if (record->tombstone)
@@ -330,17 +338,30 @@ static int check_newest(struct replica_unseen *unseen, size_t n, struct replica_
     return rv;
 }
 
+static uint64_t hash_note(const struct replica_id *view, enum note_kind kind, struct replica_path directory)
+{
+    return replica_table_hash(replica_table_hash(kind, view, sizeof *view), directory.text, directory.size);
+}
+
+static void drop_earlier(struct replica_unseen *unseen, const struct replica_id *view, enum note_kind kind,
+                         struct replica_path directory)
+{
+    const uint64_t hash = hash_note(view, kind, directory);
+
+    REPLICA_TABLE_MATCHES (struct note, other, &unseen->table, slot, hash)
+        if (other->kind == kind && replica_id_equal(&other->view, view) &&
+            replica_bytes_compare(other->text, other->size, directory.text, directory.size) == 0) {
+            drop_note(unseen, other);
+            return;
+        }
+}
+
 /* A note replaces the view's earlier one of the same directory and kind. Errors: NOMEM. */
 static int adopt_note(struct replica_unseen *unseen, struct note *note)
 {
-    const uint64_t hash = replica_table_hash(replica_table_hash(note->kind, &note->view, sizeof note->view),
-                                             note->text, note->size);
-    REPLICA_TABLE_MATCHES (struct note, other, &unseen->table, slot, hash)
-        if (other->kind == note->kind && replica_id_equal(&other->view, &note->view) &&
-            replica_bytes_compare(other->text, other->size, note->text, note->size) == 0) {
-            drop_note(unseen, other);
-            break;
-        }
+    const uint64_t hash = hash_note(&note->view, note->kind, path_of(note));
+
+    drop_earlier(unseen, &note->view, note->kind, path_of(note));
     if (unseen->list.n == REPLICA_VIEW_UNSEEN_NOTES)
         drop_note(unseen, REPLICA_ITEM(replica_list_last(&unseen->list), struct note, link));
     if (replica_table_add(&unseen->table, &note->slot, hash) != 0) {

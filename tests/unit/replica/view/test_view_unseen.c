@@ -194,6 +194,21 @@ static void a_name_that_is_used_again_after_its_removal_is_not_split(void **stat
     assert_nothing_more(fixture);
 }
 
+static void a_directory_that_its_writer_renames_back_is_not_split(void **state)
+{
+    struct fixture *fixture = *state;
+    assert_int_equal(replica_view_unseen_load(&node.unseen, fixture->views), 0);
+    struct replica_view *view = open_view(fixture, 1, "", 0);
+
+    write_shard(fixture, view, "tmp/deep/0");
+    assert_int_equal(rename_at(fixture, view, "tmp", "away"), 0);
+    assert_string_equal(commit_and_check(fixture, view), "");
+
+    assert_int_equal(rename_at(fixture, view, "away", "tmp"), 0);
+    assert_string_equal(commit_and_check(fixture, view), "");
+    assert_nothing_more(fixture);
+}
+
 static void a_search_that_runs_out_of_reads_continues(void **state)
 {
     struct fixture *fixture = *state;
@@ -279,6 +294,7 @@ int main(void)
         TEST(a_directory_that_is_created_without_seeing_its_removal_is_found),
         TEST(a_writer_that_goes_on_after_a_reload_has_shown_the_removal_finds_it),
         TEST(a_name_that_is_used_again_after_its_removal_is_not_split),
+        TEST(a_directory_that_its_writer_renames_back_is_not_split),
         TEST(a_search_that_runs_out_of_reads_continues),
         TEST(a_restart_at_any_point_keeps_the_report),
         TEST(own_commits_are_not_counted_as_unseen),

@@ -112,6 +112,8 @@ static int read_word(const char *word, struct mount_words *words, char *message)
         return read_create(words, message);
 
     if (has_name(word, "sub") && value != NULL) {
+        if (words->sub[0] != '\0')
+            return refuse(message, "\"%.200s\": a directory of the volume is named already", word);
         if (replica_path_canonicalize(value, strlen(value), words->sub, &sub_n) != 0)
             return refuse(message, "\"%.200s\": not a path inside a volume", word);
         return 0;

@@ -104,6 +104,7 @@ static void what_is_wrong_is_named(void **state)
     expect_refusal("weights:/models:rx", "\"rx\"");
     expect_refusal("weights:/models:", "\"\"");
     expect_refusal("weights:/llama:/models", "sub= names the directory in the volume");
+    expect_refusal("weights:/models:sub=a:sub=b", "named already");
     expect_refusal("weights:/models:sub=../x", "sub=../x");
     expect_refusal("weights:/models:commit=never", "commit must be auto or manual");
     expect_refusal("a-name-of-more-than-sixty-four-bytes-which-no-volume-can-ever-have-here:/models",

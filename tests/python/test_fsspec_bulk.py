@@ -198,3 +198,9 @@ def test_get_reads_one_commit_and_reports_its_progress(fs, volume, tmp_path):
     assert progress.value == progress.size >= len(files)
     assert all(sizes[os.path.basename(path)].value == len(data) for path, data in files.items())
     assert fs.cat(f"{volume.name}/d0/f0") == b"newer"
+
+
+def test_removing_the_matches_of_a_glob_needs_no_match(fs, volume):
+    fs.pipe_file(f"{volume.name}/kept", b"1")
+    fs.rm(fs.glob(f"{volume.name}/*.tmp"))
+    assert fs.cat_file(f"{volume.name}/kept") == b"1"

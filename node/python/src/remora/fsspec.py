@@ -605,6 +605,9 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
 
     def rm(self, path: str | list[str], recursive: bool = False, maxdepth: int | None = None) -> None:
         named = {self._place(one) for one in _as_list(path)}
+        if not named:  # as after a glob without a match
+            return
+
         with self._edits(named, removes=True) as edits:
             paths = self.expand_path(_as_text(path), recursive=recursive and maxdepth is not None, maxdepth=maxdepth)
             places = [place for place in map(self._place, paths) if place.path or place in named]  # "v/**" matches v, too.

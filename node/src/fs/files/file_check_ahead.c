@@ -5,9 +5,14 @@
  * readers of one file, and at most doubles what scattered reads take from the disk. */
 #include "fs/files/files_internal.h"
 
+#include "replica/contents_store.h"
 #include "replica/merkle.h"
+#include "replica/number.h"
 
+#include <assert.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 #define STRIDE_CHUNKS 8
 #define STRIDES_AHEAD 2 /* The worker has a stride's time to start, and does not meet the reader. */
@@ -20,9 +25,36 @@ struct check_ahead {
     struct replica_range range;
 };
 
+/* Jobs that share a descriptor spoil the kernel's read-ahead, which then fills the page cache with small folios. Those
+ * double the cost of each later mapping and copy. A fault in a mapping with MADV_HUGEPAGE reads 2 MiB into one folio
+ * (do_sync_mmap_readahead in mm/filemap.c). If anything fails here, the check reads the range by itself. */
+static void load_range(const struct file_version *version, struct replica_range range)
+{
+    const uint64_t offset = range.first * REPLICA_CHUNK_SIZE;
+    int fd;
+
+    assert(offset < version->size);
+
+    if (replica_contents_open_file(version->files->contents, replica_contents_reader_id(version->reader),
+                                   false /* hands out */, &fd) != 0)
+        return;
+
+    const size_t n = (size_t)replica_min(range.count * REPLICA_CHUNK_SIZE, version->size - offset);
+    void *pages = mmap(NULL, n, PROT_READ, MAP_SHARED, fd, (off_t)offset);
+    close(fd);
+    if (pages == MAP_FAILED)
+        return;
+
+    (void)madvise(pages, n, MADV_HUGEPAGE);
+    (void)madvise(pages, n, FILE_POPULATE_READ);
+    munmap(pages, n);
+}
+
 static void run_check(struct node_job *job)
 {
     const struct check_ahead *check = (struct check_ahead *)job;
+
+    load_range(check->version, check->range);
 
     /* The store sets damaged data aside, and the reader then fetches it again. */
     (void)replica_contents_reader_check_range(check->version->reader, check->range);

@@ -13,8 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MAPPED_MIN    (512 << 10) /* bytes; a smaller copy costs less than a mapping */
-#define POPULATE_READ 22          /* MADV_POPULATE_READ of Linux 5.14, which reports errors of the disk */
+#define MAPPED_MIN (512 << 10) /* bytes; a smaller copy costs less than a mapping */
 
 static void read_inline(const struct file_version *version, void *data, size_t n, uint64_t offset,
                         size_t *ret_n)
@@ -144,7 +143,8 @@ static bool map_range(struct replica_contents_loan *loan, int fd)
         return false;
     read->pages =
         mmap(NULL, read->skipped + loan->n, PROT_READ, MAP_SHARED, fd, (off_t)(loan->offset - read->skipped));
-    return read->pages != MAP_FAILED && madvise(read->pages, read->skipped + loan->n, POPULATE_READ) == 0;
+    return read->pages != MAP_FAILED &&
+           madvise(read->pages, read->skipped + loan->n, FILE_POPULATE_READ) == 0;
 }
 
 static void send_range(struct replica_contents_loan *loan)

@@ -43,6 +43,8 @@
 
 #define FILE_USES_MAX 1024
 
+#define FILE_POPULATE_READ 22 /* MADV_POPULATE_READ of Linux 5.14, which reports errors of the disk */
+
 struct file_uses {
     pthread_mutex_t lock; /* all but `taken` */
     struct node_files_reads counts;

@@ -14,6 +14,9 @@
 #define SHARDS 4
 #define READ   4 /* files, after which a tree is prefetched */
 
+#define LIBRARY_CHUNKS 20
+#define PACKAGE_FILES  8
+
 enum { WRITER = 0, READER = 3, NODES };
 
 static struct test_three three;
@@ -21,6 +24,7 @@ static struct test_three three;
 /* Files DIRECTORY/00, DIRECTORY/01 and so on. */
 struct files {
     const char *directory;
+    const char *suffix; /* may be NULL */
     size_t n;
     bool has_uneven_names; /* Suffixes give the names lengths that are unrelated to their order. */
     struct replica_content_id contents[IMAGES];
@@ -45,8 +49,8 @@ static const char *path_of(const struct files *files, size_t i)
     static char text[64];
     const int suffix_n = files->has_uneven_names ? (int)(gossip_mix(i) % 8) : 0;
 
-    snprintf(text, sizeof text, "%s%s%02zu%.*s", files->directory, files->directory[0] != '\0' ? "/" : "", i,
-             suffix_n, "xxxxxxx");
+    snprintf(text, sizeof text, "%s%s%02zu%.*s%s", files->directory, files->directory[0] != '\0' ? "/" : "",
+             i, suffix_n, "xxxxxxx", files->suffix != NULL ? files->suffix : "");
     return text;
 }
 
@@ -71,6 +75,13 @@ static struct files publish_files(struct files files, size_t size, size_t shared
 static struct files publish(const char *directory, size_t n, size_t size, size_t shared, uint64_t version)
 {
     return publish_files((struct files){.directory = directory, .n = n}, size, shared, version);
+}
+
+static struct files publish_with_suffix(const char *directory, const char *suffix, uint64_t version)
+{
+    const struct files files = {.directory = directory, .suffix = suffix, .n = PACKAGE_FILES};
+
+    return publish_files(files, IMAGE, 0 /* shared */, version);
 }
 
 static struct replica_id open_view(struct replica_view_options options)
@@ -360,15 +371,15 @@ static void an_order_by_length_never_goes_back(void **state)
     assert_int_equal(sample.jumps_back, 0);
 }
 
-/* The chunks that a reader of the first two gets of a new file with twelve. */
-static uint64_t count_after_two_chunks(const char *path, uint64_t seed)
+/* The chunks that a reader of the first few gets of a new file. */
+static uint64_t count_after_reading(const char *path, uint32_t chunks, uint64_t seed)
 {
     static struct test_program program;
     const struct gossip_swarm *swarm = gossip_peer_swarm(world_peer(three.world, READER));
-    struct test_read read = test_start_put(&three, WRITER, path, 12 * REPLICA_CHUNK_SIZE, seed);
+    struct test_read read = test_start_put(&three, WRITER, path, LIBRARY_CHUNKS * REPLICA_CHUNK_SIZE, seed);
 
     assert_int_equal(world_view_commit(three.world, WRITER, &three.views[WRITER]), 0);
-    for (program.n = 0; read.chunk.index < 2; read.chunk.index++)
+    for (program.n = 0; read.chunk.index < chunks; read.chunk.index++)
         test_start_add(&program, read);
 
     const uint64_t before = swarm->received_bytes;
@@ -380,9 +391,56 @@ static void the_start_of_a_library_does_not_bring_its_rest(void **state)
 {
     (void)state;
 
-    assert_in_range(count_after_two_chunks("a/libx.so", 1 /* seed */), 2, 3);
-    assert_in_range(count_after_two_chunks("b/libx.so.3.10", 2 /* seed */), 2, 3);
-    assert_int_equal(count_after_two_chunks("c/x.sound", 3 /* seed */), 12);
+    assert_int_equal(count_after_reading("a/libx.so", 2 /* chunks */, 1 /* seed */), 2);
+    assert_int_equal(count_after_reading("b/libx.so.3.10", 15 /* chunks */, 2 /* seed */), 15);
+    assert_int_equal(count_after_reading("c/x.sound", 3 /* chunks */, 3 /* seed */), LIBRARY_CHUNKS);
+}
+
+static void a_library_that_is_copied_gets_a_window(void **state)
+{
+    (void)state;
+
+    assert_int_equal(count_after_reading("libx.so", 17 /* chunks */, 1 /* seed */), LIBRARY_CHUNKS);
+}
+
+static void imports_bring_only_the_modules_of_their_directories(void **state)
+{
+    const struct files imported[] = {publish_with_suffix("a", ".py", 1 /* version */),
+                                     publish_with_suffix("b/cache", ".pyc", 2 /* version */)};
+    const struct files others[] = {publish_with_suffix("a", ".json", 3 /* version */),
+                                   publish_with_suffix("a", ".so", 4 /* version */),
+                                   publish_with_suffix("a/deeper", ".py", 5 /* version */),
+                                   publish_with_suffix("c", ".py", 6 /* version */)};
+    const struct replica_id view = open_latest();
+    (void)state;
+
+    read_first(view, &imported[0], READ - 1, 0 /* all */);
+    assert_int_equal(count_cached(&imported[0], 0), READ - 1);
+
+    /* From now on, one miss in a directory is enough. */
+    assert_int_equal(miss(view, &imported[0], READ, 0 /* all */), 0);
+    read_first(view, &imported[1], 1, 0 /* all */);
+    for (size_t i = 0; i < 2; i++)
+        assert_int_equal(count_cached(&imported[i], 0), PACKAGE_FILES);
+    for (size_t i = 0; i < 4; i++)
+        assert_int_equal(count_cached(&others[i], 0), 0);
+}
+
+static void neither_data_nor_libraries_bring_code(void **state)
+{
+    const struct files data = publish_with_suffix("a", ".json", 1 /* version */);
+    const struct files modules = publish_with_suffix("a", ".py", 2 /* version */);
+    const struct files libraries = publish_with_suffix("a", ".so", 3 /* version */);
+    const struct replica_id view = open_latest();
+    (void)state;
+
+    read_first(view, &libraries, READ, 0 /* all */);
+    assert_int_equal(count_cached(&data, 0), 0);
+
+    read_first(view, &data, READ, 0 /* all */);
+    assert_int_equal(count_cached(&data, 0), PACKAGE_FILES);
+    assert_int_equal(count_cached(&modules, 0), 0);
+    assert_int_equal(count_cached(&libraries, 0), READ);
 }
 
 #define TEST(name) cmocka_unit_test_setup_teardown(name, begin, end)
@@ -403,6 +461,9 @@ int main(void)
         TEST(a_sorted_order_of_uneven_names_never_goes_back),
         TEST(an_order_by_length_never_goes_back),
         TEST(the_start_of_a_library_does_not_bring_its_rest),
+        TEST(a_library_that_is_copied_gets_a_window),
+        TEST(imports_bring_only_the_modules_of_their_directories),
+        TEST(neither_data_nor_libraries_bring_code),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

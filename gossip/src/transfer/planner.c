@@ -58,14 +58,17 @@ bool gossip_planner_is_model(struct replica_path path)
     return false;
 }
 
-/* Libraries */
+/* Code */
 
-/* Its name ends in .so, or continues after that with a version. */
-static bool is_named_like_library(struct replica_path path)
+enum planner_kind planner_kind_of(struct replica_path path)
 {
+    if (ends_with(path, ".py") || ends_with(path, ".pyc"))
+        return PLANNER_MODULE;
+
+    /* A version may follow the suffix of a library. */
     while (path.size > 0 && strchr(".0123456789", path.text[path.size - 1]) != NULL)
         path.size--;
-    return ends_with(path, ".so");
+    return ends_with(path, ".so") ? PLANNER_LIBRARY : PLANNER_DATA;
 }
 
 bool planner_is_library(const struct planner *planner, const struct replica_content_id *content)
@@ -80,7 +83,7 @@ bool planner_is_library(const struct planner *planner, const struct replica_cont
 void planner_note_place(struct planner *planner, const struct replica_content_id *content,
                         struct replica_path path)
 {
-    if (content->length > GOSSIP_SWARM_SMALL_MAX && is_named_like_library(path) &&
+    if (content->length > GOSSIP_SWARM_SMALL_MAX && planner_kind_of(path) == PLANNER_LIBRARY &&
         !planner_is_library(planner, content))
         planner->libraries[planner->libraries_n++ % PLANNER_LIBRARIES_MAX] = *content;
 }

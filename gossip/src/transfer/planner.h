@@ -25,6 +25,13 @@
 #define PLANNER_MISSES_MAX    32 /* of small files, that are remembered */
 #define PLANNER_LIBRARIES_MAX 64 /* likewise */
 
+/* What a file's name tells about its readers. */
+enum planner_kind {
+    PLANNER_DATA,
+    PLANNER_MODULE,  /* of Python: source or bytecode */
+    PLANNER_LIBRARY, /* a shared library */
+};
+
 /* A path in a snapshot. It starts as zeros. */
 struct planner_location {
     struct replica_id volume, view;
@@ -65,6 +72,7 @@ void planner_check_invariants(const struct planner *planner);
 /* The swarm has just handled this WANT, WANT_RANGE or WAS_READ. */
 void planner_note_want(struct planner *planner, const struct gossip_swarm_event *event);
 
+enum planner_kind planner_kind_of(struct replica_path path);
 /* A program has missed the content at that path. Call this before the swarm handles the miss. */
 void planner_note_place(struct planner *planner, const struct replica_content_id *content,
                         struct replica_path path);

@@ -8,6 +8,10 @@
  * files at once, and so earns a growing window. A reader in random order does not, so it gets an advance
  * once it is expected to read all files.
  *
+ * Code is no data set. Imports jump about like a shuffled epoch, but read only a fifth of an environment. So a
+ * tree of data leaves code out, and a missed module selects a tree of the modules in its own directory. No tree
+ * has libraries.
+ *
  * A tree's orders are *withdrawn* when its reader has gone or the tree is closed, and are cancelled before any
  * new order is made. So the windows of the open trees bound all orders.
  *
@@ -34,10 +38,11 @@
 #define SCANS_MAX   64 /* More readers than this count as one in random order. */
 
 /* Results of visits that interrupt a walk. */
-enum { WALK_PAUSES = 1, WALK_ENDS };
+enum { WALK_PAUSES = 1, WALK_ENDS, WALK_LEAVES_TREE };
 
 struct tree {
     struct planner_scope scope;
+    enum planner_kind kind;
     struct replica_content_id missed; /* the latest */
     bool is_due;                      /* A miss or an answer may let it go on. */
 
@@ -109,19 +114,38 @@ static bool is_read_whole(const struct tree *tree)
 
 /* Walking */
 
-static bool is_small_file(const struct replica_entry *entry)
+static bool has_file(const struct tree *tree, struct replica_path path, const struct replica_entry *entry)
 {
     return entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_CONTENT &&
-           entry->size <= GOSSIP_SWARM_SMALL_MAX;
+           entry->size <= GOSSIP_SWARM_SMALL_MAX && planner_kind_of(path) == tree->kind;
+}
+
+/* A walk visits the files of its directory before those further down. */
+static bool has_left_tree(const struct tree *tree, struct replica_path path)
+{
+    struct replica_path directory, name;
+
+    replica_path_split(path, &directory, &name);
+    return tree->kind == PLANNER_MODULE && directory.size != root_of(tree).size;
+}
+
+/* Returns as a walk does: 0 at the end of the tree. */
+static int walk_tree(const struct gossip_swarm *swarm, const struct gossip_planner_walk *walk, size_t *reads)
+{
+    const int rv = swarm->directory.walk(swarm->directory.context, walk, reads);
+
+    return rv == WALK_LEAVES_TREE ? 0 : rv;
 }
 
 static int measure_file(void *context, struct replica_path path, const struct replica_entry *entry)
 {
     struct tree *tree = context;
-    (void)path;
+
+    if (has_left_tree(tree, path))
+        return WALK_LEAVES_TREE;
 
     tree->files++;
-    if (is_small_file(entry))
+    if (has_file(tree, path, entry))
         tree->bytes += entry->size;
     return 0;
 }
@@ -153,13 +177,15 @@ static int choose_file(void *context, struct replica_path path, const struct rep
     struct tree *tree = page->tree;
     const struct replica_content_id *content = &entry->blob.content;
 
+    if (has_left_tree(tree, path))
+        return WALK_LEAVES_TREE;
     if (tree->has_wrapped && planner_path_equal(path, planner_path_in(&tree->first)))
         return WALK_ENDS;
     if (page->cost >= page->cost_max || tree->skips >= SKIPS_MAX)
         return WALK_PAUSES;
 
     /* A file that a reader has asked for is no guess, and must not earn credit as one. */
-    if (!is_small_file(entry) || gossip_swarm_is_fetching(page->swarm, content) ||
+    if (!has_file(tree, path, entry) || gossip_swarm_is_fetching(page->swarm, content) ||
         replica_contents_state(page->swarm->contents, content) >= REPLICA_CONTENTS_FILLED) {
         tree->skips++;
         return 0;
@@ -183,7 +209,7 @@ static int walk_page(struct page *page, struct gossip_update *update)
         walk.position = &tree->measured_to;
         walk.visit = measure_file;
         walk.context = tree;
-        const int rv = swarm->directory.walk(swarm->directory.context, &walk, &update->reads);
+        const int rv = walk_tree(swarm, &walk, &update->reads);
         tree->is_measured = rv == 0;
         return tree->is_measured ? REPLICA_E_AGAIN : rv;
     }
@@ -197,7 +223,7 @@ static int walk_page(struct page *page, struct gossip_update *update)
     walk.position = &tree->position;
     walk.visit = choose_file;
     walk.context = page;
-    const int rv = swarm->directory.walk(swarm->directory.context, &walk, &update->reads);
+    const int rv = walk_tree(swarm, &walk, &update->reads);
     if (rv != 0 || tree->has_wrapped)
         return rv;
 
@@ -398,12 +424,18 @@ static void close_tree(struct planner *planner, struct tree *tree)
     free(tree);
 }
 
+static bool may_serve(const struct tree *tree, const struct gossip_swarm_event *miss)
+{
+    return planner_location_is_visible(&tree->scope.directory, miss) &&
+           tree->kind == planner_kind_of(miss->place->path);
+}
+
 /* A tree takes the place of those within it. NULL: there is no memory. */
 static struct tree *open_tree(struct planner *planner, const struct gossip_swarm_event *miss,
                               struct replica_path root)
 {
     REPLICA_LIST_EACH (struct tree, other, &planner->trees, scope.link)
-        if (planner_location_is_visible(&other->scope.directory, miss) &&
+        if (may_serve(other, miss) && other->kind == PLANNER_DATA &&
             replica_path_is_below(root_of(other), root))
             close_tree(planner, other);
     if (planner->trees.n == PLANNER_SCOPES_MAX)
@@ -413,13 +445,20 @@ static struct tree *open_tree(struct planner *planner, const struct gossip_swarm
     if (tree == NULL)
         return NULL;
 
-    *tree = (struct tree){.window = WINDOW_MIN, .fastest_ms = UINT64_MAX};
+    *tree = (struct tree){
+        .kind = planner_kind_of(miss->place->path), .window = WINDOW_MIN, .fastest_ms = UINT64_MAX};
     replica_list_append(&planner->trees, &tree->scope.link);
     if (planner_location_set(&tree->scope.directory, miss, root) != 0) {
         close_tree(planner, tree);
         return NULL;
     }
     return tree;
+}
+
+static bool is_passing_above(const struct planner *planner, const struct tree *tree, struct replica_path root)
+{
+    return tree->kind == PLANNER_DATA && replica_path_is_below(root, root_of(tree)) &&
+           may_pass(planner, tree);
 }
 
 /* The tree at root, or one above it whose pass is under way. NULL: there is none. */
@@ -429,9 +468,8 @@ static struct tree *find_tree(struct planner *planner, const struct gossip_swarm
     REPLICA_LIST_EACH (struct tree, tree, &planner->trees, scope.link) {
         if (planner->swarm->now_ms >= tree->scope.used_ms + PLANNER_KEPT_MS)
             close_tree(planner, tree);
-        else if (planner_location_is_visible(&tree->scope.directory, miss) &&
-                 (planner_path_equal(root, root_of(tree)) ||
-                  (replica_path_is_below(root, root_of(tree)) && may_pass(planner, tree))))
+        else if (may_serve(tree, miss) &&
+                 (planner_path_equal(root, root_of(tree)) || is_passing_above(planner, tree, root)))
             return tree;
     }
     return NULL;
@@ -469,7 +507,7 @@ void planner_tree_check_invariants(const struct planner *planner)
 /* Misses */
 
 /* The path of the miss so many before the latest one. It is empty unless that miss was below `directory`, in
- * the same snapshot. */
+ * the same snapshot, and of the same kind. */
 static struct replica_path recall_miss(const struct planner *planner, const struct gossip_swarm_event *miss,
                                        uint64_t age, struct replica_path directory)
 {
@@ -477,7 +515,8 @@ static struct replica_path recall_miss(const struct planner *planner, const stru
         &planner->misses[(planner->misses_n + PLANNER_MISSES_MAX - 1 - age) % PLANNER_MISSES_MAX];
     const struct replica_path path = planner_path_in(&earlier->path);
 
-    if (planner_location_is_visible(earlier, miss) && replica_path_is_below(path, directory))
+    if (planner_location_is_visible(earlier, miss) && replica_path_is_below(path, directory) &&
+        planner_kind_of(path) == planner_kind_of(miss->place->path))
         return path;
     return (struct replica_path){"", 0};
 }
@@ -518,11 +557,26 @@ static bool is_spread(const struct planner *planner, const struct gossip_swarm_e
     return n == SPREAD_MIN;
 }
 
+/* One module may be a script that somebody looks at, but several are the imports of a program. */
+static bool is_importing(const struct planner *planner, const struct gossip_swarm_event *miss)
+{
+    size_t n = 0;
+
+    for (uint64_t age = 0; age < PLANNER_MISSES_MAX; age++)
+        n += recall_miss(planner, miss, age, (struct replica_path){"", 0}).size > 0;
+    return n >= SPREAD_MIN;
+}
+
 static bool find_root(const struct planner *planner, const struct gossip_swarm_event *miss,
                       struct replica_path *ret_root)
 {
     struct replica_path directory = miss->place->path, name;
     bool is_found = false;
+
+    if (planner_kind_of(miss->place->path) == PLANNER_MODULE) {
+        replica_path_split(miss->place->path, ret_root, &name);
+        return is_importing(planner, miss);
+    }
 
     while (directory.size > miss->place->root_size) {
         replica_path_split(directory, &directory, &name);
@@ -602,6 +656,8 @@ void planner_tree_note_miss(struct planner *planner, const struct gossip_swarm_e
     assert(miss->place->path.size > 0);
     assert(swarm->directory.prefetch != NULL);
 
+    if (planner_kind_of(miss->place->path) == PLANNER_LIBRARY)
+        return;
     if (!remember_miss(planner, miss) || !find_root(planner, miss, &root))
         return;
     struct tree *tree = find_tree(planner, miss, root);

@@ -3,7 +3,7 @@
  * A reader is *sparse* if it has skipped most of what lies before it, or began with the end of the file, where
  * columnar formats and archives have their index. The latter does not apply to a model's weights (planner.c).
  * The reader of a shared library is always sparse. A sparse reader's window is only a part of the range that it
- * has just read. */
+ * has just read, and a library has none for a short range. */
 #include "transfer/planner.h"
 
 #include "replica/number.h"
@@ -16,6 +16,8 @@
 /* The long window for a bucket is at most this multiple of the current range, which bounds what is fetched in
  * vain. */
 #define BUCKET_FACTOR 2
+/* Page faults leave clusters of up to so many chunks in a library. The kernel has read around each of them already. */
+#define LIBRARY_CLUSTER_CHUNKS 16
 
 /* The chunks before `end` that are present without a gap, up to `most`. */
 static uint32_t count_before(const struct swarm_large *large, uint32_t end, uint32_t most)
@@ -83,6 +85,12 @@ static uint32_t count_affordable(const struct gossip_swarm *swarm, const struct 
     return (uint32_t)replica_min(n, affordable);
 }
 
+static bool is_faulting_library(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
+{
+    return planner_is_library(swarm->planner, &fetch->content) &&
+           count_before(fetch->large, fetch->large->read_at, LIBRARY_CLUSTER_CHUNKS) < LIBRARY_CLUSTER_CHUNKS;
+}
+
 /* Readers in a larger swarm are further behind its front, so their window is larger. */
 uint32_t planner_window_end(const struct gossip_swarm *swarm, const struct swarm_fetch *fetch)
 {
@@ -91,6 +99,8 @@ uint32_t planner_window_end(const struct gossip_swarm *swarm, const struct swarm
     uint32_t n;
     if (!swarm_reader_is_in_order(swarm, fetch))
         return 0;
+    if (is_faulting_library(swarm, fetch))
+        return large->read_at;
 
     /* The window grows with the range that was read, so a program that stops early wastes little. */
     n = SWARM_AHEAD_MAX * large->scale * sources / SWARM_DEGREE;

@@ -5,8 +5,7 @@
  * Their number belongs to the link and not to a content, so that all contents compete for the same places.
  *
  * Long runs save messages and steps. But a run is passed on only when it is complete, so each hop in the swarm delays
- * the last reader by the time that the link needs for all runs in flight. docs/internals/protocol-contents.md, "Pace", has the
- * formulas. */
+ * the last reader by the time that the link needs for all runs in flight. */
 #include "transfer/swarm_import_job.h"
 
 #include "replica/number.h"

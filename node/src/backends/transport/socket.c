@@ -1,5 +1,4 @@
-/* libzmq's sockets with the options that make them ours. What each option guards against: docs/internals/protocol.md,
- * "Options of the sockets, and why". */
+/* libzmq's sockets, and the options that they need. */
 #include "backends/transport/transport_internal.h"
 
 #include "backends/credential/credential_internal.h"
@@ -63,15 +62,18 @@ static int set_bytes(void *socket, int name, const void *data, size_t n)
 static int set_common(const struct node_channel_actor *channel, void *socket)
 {
     bool data = channel->which == NODE_CHANNEL_DATA;
+    /* Each channel has its own threads, so that the encryption of a chunk delays no probe. */
     uint64_t affinity = data ? NODE_IO_DATA_MASK : NODE_IO_CONTROL_MASK;
+    /* Without this limit, a peer would decide how much memory this node takes. */
     int64_t size = (int64_t)(channel->message_max + FRAME_OVERHEAD);
+    /* Messages inside libzmq can be neither counted nor cancelled, so its queues are short. */
     int queue = data ? DATA_QUEUE : CONTROL_QUEUE;
     const struct option options[] = {
-        {ZMQ_LINGER, 0},
+        {ZMQ_LINGER, 0}, /* Closing does not wait for unsent messages. */
         {ZMQ_SNDHWM, queue},
         {ZMQ_RCVHWM, queue},
         {ZMQ_HANDSHAKE_IVL, HANDSHAKE_MS},
-        {ZMQ_TCP_KEEPALIVE, 1},
+        {ZMQ_TCP_KEEPALIVE, 1}, /* Peers can vanish silently, and firewalls forget idle connections. */
         {ZMQ_TCP_KEEPALIVE_IDLE, NODE_TCP_IDLE_S},
         {ZMQ_TCP_KEEPALIVE_INTVL, NODE_TCP_INTERVAL_S},
         {ZMQ_TCP_KEEPALIVE_CNT, NODE_TCP_PROBES},
@@ -100,7 +102,8 @@ static int set_gate(const struct node_channel_actor *channel, void *socket)
     return code;
 }
 
-/* The pipe of events is unlimited: libzmq's thread would block on a full one. The actor reads it at once. */
+/* The monitor reports failed handshakes, so that connections with a wrong key are logged.
+ * The pipe of events is unlimited: libzmq's thread would block on a full one. The actor reads it at once. */
 static int open_monitor(struct node_channel_actor *channel)
 {
     const struct option unlimited[] = {{ZMQ_LINGER, 0}, {ZMQ_RCVHWM, 0}};
@@ -118,9 +121,9 @@ static int open_monitor(struct node_channel_actor *channel)
 int node_socket_open_listener(struct node_channel_actor *channel, bool ipv6)
 {
     const struct option options[] = {
-        {ZMQ_BACKLOG, node_descriptors_backlog()},
-        {ZMQ_ROUTER_MANDATORY, 1},
-        {ZMQ_IPV6, ipv6},
+        {ZMQ_BACKLOG, node_descriptors_backlog()}, /* A thousand nodes may start together. */
+        {ZMQ_ROUTER_MANDATORY, 1}, /* Otherwise replies to a closed connection vanish silently. */
+        {ZMQ_IPV6, ipv6},          /* A listener for IPv4 must not serve both families. */
         {ZMQ_RCVHWM, channel->which == NODE_CHANNEL_DATA ? DATA_QUEUE : CONTROL_RECEIVE_QUEUE},
     };
     void *socket;

@@ -5,7 +5,7 @@ import urllib.request
 
 import remora
 
-LINE = re.compile(r'^([a-z_][a-z0-9_]*)(\{[a-z]+="[^"]*"\})? (-?[0-9.e+]+)$')
+LINE = re.compile(r'^([a-z_][a-z0-9_]*)(\{[a-z]+="[^"]*"(?:,[a-z]+="[^"]*")*\})? (-?[0-9.e+]+)$')
 
 
 def get(port, path="/metrics", method="GET"):

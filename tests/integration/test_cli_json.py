@@ -105,7 +105,7 @@ class Json(unittest.TestCase):
         self.expect(["members", "more"], "cluster", "members")
         self.assertIn("volumes", self.json("cluster", "status"))
         self.expect(["nodes", "transfers", "contents", "more", "sampled"], "cluster", "transfers")
-        self.expect(["time_ms", "status", "transfers"], "top", "--once")
+        self.expect(["time_ms", "status", "transfers", "health"], "top", "--once")
         self.expect(VOLUME, "volume", "voters", "w")
         self.expect(VOLUME, "volume", "set", "w", "--history", "1d")
 

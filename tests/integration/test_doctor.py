@@ -29,7 +29,8 @@ class Running(unittest.TestCase):
             self.assertIn("well     voters       all storage nodes of all volumes are alive\n", lines)
             self.assertNotIn("well ", cluster[1].cli("doctor", "-q").stdout.decode())
             cluster[3].kill()
-            remora.wait_for("n3 is missed", lambda: findings(cluster[1], code=None)["voters"] == ("warning", "some storage nodes are offline for v"))
+            remora.wait_for("n3 is missed", lambda: findings(cluster[1], code=None)["voters"] == (
+                "warning", "storage node n3 is offline, so one more failure stops all commits and reloads of volume v"))
             cluster[2].kill()
             remora.wait_for("n2 is missed", lambda: findings(cluster[1], code=None)["voters"][0] == "wrong")
             self.assertIn("a majority of the storage nodes is offline for v", findings(cluster[1], code=1)["voters"][1])

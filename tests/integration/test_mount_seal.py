@@ -140,7 +140,8 @@ class Seals(unittest.TestCase):
                 node.start()
                 wait_for(node.tail, lambda: is_mounted(node, path))
                 problems = json.loads(node.cli("status", "--json", check=1).stdout)["problems"]
-                self.assertEqual(problems, [f"1 file is beneath the mount point {path}, and not in the volume: last.pt"])
+                self.assertEqual(problems, [f"1 file is beneath the mount point {path}, and not in the volume: last.pt; "
+                                            "while the volume is unmounted, move them elsewhere; then copy them into the mount or delete them"])
                 node.stop()
 
             node.start()

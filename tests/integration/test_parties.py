@@ -41,7 +41,7 @@ class Need(enum.Enum):
 
 # The methods are called in this order, so those that end a view or a volume come last.
 NEEDS = {method: need for need, methods in (
-    (Need.ADMISSION, """node.info node.conflicts node.losses cluster.members cluster.status volume.list volume.pins volume.resolve view.list
+    (Need.ADMISSION, """node.info node.health node.conflicts node.losses cluster.members cluster.status volume.list volume.pins volume.resolve view.list
                         mount.list mount.remove mount.open_covered mount.pending mount.publish fs.release"""),
     (Need.NODE, """node.doctor node.report node.bench node.space node.gc node.commit_now cluster.ready key.check key.list key.record
                    audit.info audit.heads audit.nodes cluster.leave cluster.recover key.revoke"""),

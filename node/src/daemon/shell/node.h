@@ -106,9 +106,6 @@ const struct node_config *node_get_config(struct node *node);
 bool node_votes(const struct node *node); /* a candidate, by configuration */
 struct gossip_configuration;
 size_t node_alarm_alive_voters(const struct node *node, const struct gossip_configuration *configuration);
-/* Volumes of which some voters are not alive; majority: those that have lost a majority, else the others.
- * ret_names: as many as fit n bytes. Returns how many there are. */
-size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *ret_names, size_t n);
 /* Whether a majority of the control log's members is gone, as the log line control_stopped says. */
 bool node_alarm_log_is_stopped(const struct node *node);
 /* Reports that a commit of the shared view has replaced bytes that another node had written at the same time. */
@@ -166,6 +163,8 @@ bool node_space_expects_reopening(struct node *node);
 void node_full_note_put(struct node *node);
 /* Commits and puts that were refused for lack of space since the start; 0 on a cache. */
 uint64_t node_full_refusals(const struct node *node);
+/* Whether other nodes should show this store as full. */
+bool node_full_is_full(struct node *node, const struct node_capacity *capacity);
 /* Whether there was a refusal in the last ten minutes. */
 bool node_full_refused_recently(struct node *node);
 /* How much file data the node stores, its limit, and the size of its history. */

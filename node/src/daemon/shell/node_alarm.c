@@ -28,7 +28,8 @@ size_t node_alarm_alive_voters(const struct node *node, const struct gossip_conf
     return alive;
 }
 
-size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *ret_names, size_t n)
+/* Returns how many volumes have lost their majority. ret_names: as many as fit into n bytes. */
+static size_t name_stopped_volumes(const struct node *node, char *ret_names, size_t n)
 {
     const struct gossip_control *control = gossip_peer_control(node->peer);
     size_t found = 0;
@@ -39,7 +40,7 @@ size_t node_alarm_volumes_lacking(const struct node *node, bool majority, char *
         const struct gossip_configuration *configuration = &volume->configuration;
         size_t alive = node_alarm_alive_voters(node, configuration);
         if (volume->deleted || gossip_scope_is_masked(volume) || alive == configuration->voters_n ||
-            majority != (2 * alive <= configuration->voters_n))
+            2 * alive > configuration->voters_n)
             continue;
         found++;
         add_name(ret_names, n, volume->name);
@@ -71,7 +72,7 @@ static void look_at_volumes(struct node *node)
 {
     struct node_alarms *alarms = &node->alarms;
     char names[NAMES_TEXT];
-    size_t stopped = node_alarm_volumes_lacking(node, true, names, sizeof names);
+    size_t stopped = name_stopped_volumes(node, names, sizeof names);
     if (stopped > 0 && stopped != alarms->stopped)
         node_log(NODE_LOG_ERROR, "volumes_stopped",
                  "count=%zu volumes=\"%s\" text=\"a majority of the storage nodes of these volumes is "

@@ -197,8 +197,6 @@ struct node_full {
 void node_full_check_writes(struct node *node);
 /* Logs new refusals, at most once a minute. Called every second. */
 void node_full_check(struct node *node);
-/* Whether other nodes should show this store as full. */
-bool node_full_is_full(struct node *node, const struct node_capacity *capacity);
 
 struct node_shed {
     struct replica_shed *files;                 /* NULL: no survey has begun */

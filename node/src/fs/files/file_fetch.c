@@ -114,8 +114,12 @@ static void log_no_space(const struct node_file_fetch *fetch)
     const struct gossip_volume *record = gossip_control_volume(gossip_peer_control(peer), id);
     char path[NODE_FILE_NAME_TEXT], text[NODE_SPACE_TEXT], pins[NODE_SPACE_TEXT];
     uint64_t now_ms = node_now_ms();
-    if (fetch->fetching->n == UINT64_MAX ||
-        (files->refused_ms != 0 && now_ms < files->refused_ms + REFUSED_AGAIN_MS))
+    if (fetch->fetching->n == UINT64_MAX)
+        return;
+
+    files->unreadable = fetch->content;
+    files->is_refusing = true;
+    if (files->refused_ms != 0 && now_ms < files->refused_ms + REFUSED_AGAIN_MS)
         return;
     files->refused_ms = now_ms;
     node_file_name_of_content(peer, id, &fetch->content, path);
@@ -180,8 +184,7 @@ static void log_failure(const struct node_file_fetch *fetch, int code)
 const char *node_files_refused(const struct node_files *files)
 {
     assert(node_loop_is_here(files->loop));
-    return files->refused_ms != 0 && node_now_ms() < files->refused_ms + REFUSED_TOLD_MS ? files->refused
-                                                                                         : NULL;
+    return files->is_refusing && node_now_ms() < files->refused_ms + REFUSED_TOLD_MS ? files->refused : NULL;
 }
 
 /* The chunks [*ret_first, *ret_first + *ret_count) that are wanted; none of a file that ends before. */
@@ -227,6 +230,9 @@ static void finish(struct node_file_fetch *fetch, int code)
         code = REPLICA_E_NOSPACE;
     if (code == REPLICA_E_NOSPACE && fetch->has_content)
         log_no_space(fetch);
+    if (code == 0 && fetch->has_content &&
+        replica_content_id_equal(&fetch->content, &fetch->file->files->unreadable))
+        fetch->file->files->is_refusing = false;
     remove_fetch(fetch);
     fetching->fetch = NULL;
     fetching->reason = has_reason ? reason.data : NULL;

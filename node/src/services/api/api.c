@@ -3,6 +3,7 @@
 #include "services/api/api_internal.h"
 #include "services/api/audit.h"
 #include "services/api/fs_intake.h"
+#include "services/api/health/health.h"
 #include "services/api/methods.h"
 
 #include "daemon/shell/node_disk_wait.h"
@@ -415,6 +416,7 @@ static void on_write_metrics(void *api, struct replica_buffer *page)
 {
     node_metrics_gauge(page, "remora_api_connections", "Clients connected to the API socket.",
                        node_api_connections(api));
+    health_write_metrics(api, page);
 }
 
 /* `remora run` commits through its connection after its mounts have ended. */

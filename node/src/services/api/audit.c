@@ -156,29 +156,9 @@ bool api_audit_is_blocking(const struct api_call *call, char *ret_text, size_t n
 
 /* node.doctor */
 
-void api_audit_diagnose(struct api_call *call, struct doctor_report *report)
+void api_audit_name_directory(struct api_call *call, struct doctor_report *report)
 {
-    const struct audit_writer_status status = audit_life_status(audit_of(call));
-    const int error = status.error;
-    const char *directory = audit_life_directory(audit_of(call));
-    if (!audit_volumes_any(audit_of(call)))
-        return;
-    if (error != 0)
-        doctor_say(report, "audit", DOCTOR_WRONG,
-                   error == AUDIT_AT_LIMIT
-                       ? audit_writer_remedy(error)
-                       : "free space on that disk, repair the directory, or set --audit-dir",
-                   "access to audited volumes fails, because %s cannot be written: %s", directory,
-                   audit_writer_error_text(error));
-    else if (status.was_tampered)
-        doctor_say(report, "audit", DOCTOR_WARNING,
-                   "run `remora audit --verify`, and keep logrotate away from that directory",
-                   "another program has removed or changed a file of the audit log in %s", directory);
-    else if (!status.is_near_limit)
-        doctor_say(report, "audit", DOCTOR_WELL, "", "the audit log is in %s", directory);
-    if (error == 0 && status.is_near_limit)
-        doctor_say(report, "audit", DOCTOR_WARNING, audit_writer_remedy(AUDIT_AT_LIMIT),
-                   "the audit log in %s has reached %llu %% of --audit-max-size; at the limit, access to "
-                   "audited volumes will fail",
-                   directory, (unsigned long long)(status.size / (status.max_size / 100)));
+    if (audit_volumes_any(audit_of(call)))
+        doctor_say(report, "audit", DOCTOR_WELL, "", "the audit log is in %s",
+                   audit_life_directory(audit_of(call)));
 }

@@ -5,11 +5,11 @@
 #include "services/api/call.h"
 #include "services/doctor/doctor.h"
 
-/* audit.c: the methods audit.info, audit.heads and audit.nodes, and the findings of node.doctor. */
+/* audit.c: the methods audit.info, audit.heads and audit.nodes, and a finding of node.doctor. */
 void api_audit_info(struct api_call *call);
 void api_audit_heads(struct api_call *call);
 void api_audit_nodes(struct api_call *call);
-void api_audit_diagnose(struct api_call *call, struct doctor_report *report);
+void api_audit_name_directory(struct api_call *call, struct doctor_report *report);
 /* Whether audited volumes refuse all access, because the log cannot be written. If so, ret_text says why. */
 bool api_audit_is_blocking(const struct api_call *call, char *ret_text, size_t n);
 

@@ -1,9 +1,9 @@
-/* node.doctor: what is wrong with this node and its cluster, as it sees them, and what to do. */
+/* node.doctor: the node's problems (health/health.h), and then what only an investigation finds: tests of the network and
+ * of the machine, the refusals of peers, and advice on the setup. */
 #include "services/doctor/doctor.h"
 #include "daemon/revocation/exclusion.h"
 #include "daemon/revocation/roll.h"
 #include "daemon/shell/node_outdated.h"
-#include "fs/files/files.h"
 #include "fs/mount/mount.h"
 #include "platform/process/stall.h"
 #include "services/api/api_internal.h"
@@ -11,10 +11,8 @@
 #include "services/api/doctor_bucket.h"
 #include "services/api/doctor_clocks.h"
 #include "services/api/doctor_throughput.h"
+#include "services/api/health/method.h"
 #include "services/api/methods.h"
-#include "services/api/pin_keeper.h"
-#include "services/api/rescue.h"
-#include "services/api/view_keep.h"
 #include "services/api/volume_origin.h"
 #include "services/doctor/doctor_survey.h"
 #include "services/overview/overview.h"
@@ -23,16 +21,12 @@
 #include "gossip/partial.h"
 #include "gossip/scope.h"
 #include "platform/process/advice.h"
-#include "replica/contents_files.h"
 #include "replica/plural.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define NAMES_TEXT  300  /* of volumes that are told by name */
-#define STORES_MAX  16   /* that are full or have failed, and are named */
-#define DAMAGED_MAX 1000 /* contents that are counted, each at the price of a read */
 
 /* For what may be only the symptom of a network fault. The usual advice could then split the cluster. */
 #define ADVICE_NETWORK                                                                                       \
@@ -43,7 +37,9 @@ struct doctor {
     const struct node_config *config;
     struct doctor_survey *survey;
     const struct doctor_network *network; /* the survey's result */
-    struct api_doctor_buckets buckets;
+    struct api_health judged;
+    struct api_doctor_erasure erasure;
+    size_t findings_before_buckets;
     struct node_roll roll;
 };
 
@@ -52,127 +48,76 @@ static void free_doctor(void *state)
     struct doctor *doctor = state;
     doctor_report_close(&doctor->report);
     doctor_survey_destroy(&doctor->survey);
+    health_close(&doctor->judged.health);
     node_roll_close(&doctor->roll);
     free(doctor);
 }
 
-/* Contents that are not whole, whenever they were damaged; at most DAMAGED_MAX. */
-static unsigned count_damaged(struct replica_contents *contents)
+/* The judge's list */
+
+static bool may_stem_from_network(enum health_code code)
 {
-    struct replica_content_id content;
-    unsigned n = 0;
-    while (n < DAMAGED_MAX &&
-           replica_contents_damaged_next(contents, n == 0 ? NULL : &content, &content) == 0)
-        n++;
-    return n;
+    return code == HEALTH_NOT_JOINED || code == HEALTH_CONTROL_NO_QUORUM || code == HEALTH_NO_QUORUM ||
+           code == HEALTH_NO_LEADER;
 }
 
-static void look_at_contents(struct api_call *call, struct doctor_report *report)
+static void list_problems(const struct health *health, bool is_parted, struct doctor_report *report)
 {
-    struct node *node = api_node(call->api);
-    unsigned damaged = count_damaged(node_get_contents(node));
-    uint64_t found = node_damaged_count(node);
-    if (damaged > 0)
-        doctor_say(report, "contents", DOCTOR_WARNING,
-                   "`remora volume verify` lists the affected files: put them again. If it lists none, no "
-                   "current file is affected. Check the disk (smartctl, dmesg)",
-                   "damaged files that have not been repaired from peers: %u%s", damaged,
-                   damaged == DAMAGED_MAX ? " and more" : "");
-    else if (found > 0)
-        doctor_say(report, "contents", DOCTOR_WARNING, "check the disk (smartctl, dmesg)",
-                   "damaged files since the node started: %llu, all repaired", (unsigned long long)found);
-}
+    for (size_t i = 0; i < health->n; i++) {
+        const struct health_problem *problem = &health->problems[i];
+        const struct health_kind *kind = &HEALTH_KINDS[problem->code];
+        struct doctor_finding finding = {.check = kind->check,
+                                         .code = kind->name,
+                                         .state = DOCTOR_WARNING,
+                                         .text = problem->text,
+                                         .advice = problem->remedy,
+                                         .redacted = problem->redacted};
 
-static void look_at_node(struct api_call *call, struct doctor_report *report)
-{
-    struct node *node = api_node(call->api);
-    char text[512];
-    if (node_space_refuses(node, true, text, sizeof text) != 0)
-        doctor_say(report, "writes", DOCTOR_WRONG, "see docs/guides/space.md, \"A full disk\"", "%s", text);
-    else
-        doctor_say(report, "writes", DOCTOR_WELL, "", "the store accepts writes");
-}
+        /* doctor_machine reports these, also for a node that is not running. */
+        assert(problem->code != HEALTH_FILES_HIDDEN);
 
-/* A cache frees space by itself, unless what it has may not go. */
-static void look_at_space(struct api_call *call, struct doctor_report *report)
-{
-    const struct node_capacity capacity = node_space_measure(api_node(call->api));
-    const char *refused = node_files_refused(node_get_files(api_node(call->api)));
-    struct gossip_member_record self;
-    char usage[NODE_FULL_TEXT];
-    if (refused != NULL)
-        doctor_say(report, "reads", DOCTOR_WRONG,
-                   "see docs/guides/space.md, \"A full disk\"; meanwhile programs that read through a "
-                   "mount get ENOSPC",
-                   "in the last ten minutes there was %s", refused);
-    gossip_member_self(gossip_peer_member(api_peer(call)), &self);
-    if ((self.roles & GOSSIP_MEMBER_VOTE) == 0 ||
-        (capacity.free > 0 && !node_full_refused_recently(api_node(call->api))))
-        return;
-    node_full_describe(api_node(call->api), usage);
-    doctor_say(report, "room", DOCTOR_WRONG,
-               "raise --capacity, free disk space, free history (`remora volume gc --history NAME`) or what "
-               "else `remora volume info --space` shows, or move volumes to other storage nodes (`remora "
-               "volume voters --set`)",
-               "this storage node %s: %s",
-               capacity.free > 0 ? "refused a commit for lack of space in the last ten minutes"
-                                 : "has no space for more file data",
-               usage);
-}
-
-static bool is_first_pin_of_volume(const struct gossip_peer *peer, size_t index)
-{
-    const struct gossip_pin pin = gossip_peer_pin_at(peer, index);
-    for (size_t i = 0; i < index; i++) {
-        const struct gossip_pin other = gossip_peer_pin_at(peer, i);
-        if (replica_id_equal(&other.volume, &pin.volume))
-            return false;
+        if (kind->severity == HEALTH_ERROR)
+            finding.state = DOCTOR_WRONG;
+        if (is_parted && may_stem_from_network(problem->code))
+            finding.advice = ADVICE_NETWORK;
+        doctor_report_add(report, &finding);
     }
+}
+
+static bool has_passed(const struct health *health, const char *check)
+{
+    for (enum health_code code = 0; code < HEALTH_CODES; code++)
+        if (health->counts[code] > 0 && strcmp(HEALTH_KINDS[code].check, check) == 0)
+            return false;
     return true;
 }
 
-static void look_at_pins(struct api_call *call, struct doctor_report *report)
+static void list_passed_checks(struct api_call *call, const struct health *health,
+                               struct doctor_report *report)
 {
-    const struct gossip_peer *peer = api_peer(call);
-    char pins[NAMES_TEXT];
-    node_space_name_pins(api_node(call->api), pins, sizeof pins);
-    for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
-        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
-        const struct gossip_volume *volume = gossip_control_volume(gossip_peer_control(peer), &pin.volume);
-        const char *problem = api_pin_keeper_problem(call->api, &pin.volume);
-        if (problem[0] != '\0' && volume != NULL && !volume->deleted && is_first_pin_of_volume(peer, i))
-            doctor_say(
-                report, "pins", DOCTOR_WRONG,
-                "pin fewer files, or give the node more space; `remora pin` shows how much of each pin "
-                "is local",
-                "the pinned files of volume %s do not fit: %s; pinned: %s", volume->name, problem, pins);
-    }
-}
+    const size_t alive = gossip_member_alive(gossip_peer_member(api_peer(call)));
+    const uint64_t damaged = node_damaged_count(api_node(call->api));
 
-static void look_at_cluster(struct api_call *call, bool is_parted, struct doctor_report *report)
-{
-    const struct gossip_control *control = gossip_peer_control(api_peer(call));
-    char text[NODE_STANDING_TEXT];
-    const char *waiting = node_standing_describe(api_node(call->api), text);
-    size_t alive = gossip_member_alive(gossip_peer_member(api_peer(call)));
-    struct gossip_control_status status;
-    gossip_control_status(control, &status);
-    if (waiting == text)
-        doctor_say(report, "cluster", DOCTOR_WRONG, "see docs/guides/operations.md, \"Joining\"",
-                   "this node has not joined its cluster: %s", waiting);
-    else if (waiting[0] != '\0')
-        doctor_say(report, "cluster", DOCTOR_WRONG,
-                   is_parted ? ADVICE_NETWORK : "see docs/guides/operations.md, \"Bootstrapping a cluster\"",
-                   "this node is not in a cluster yet: %s", waiting);
-    else if (replica_id_is_zero(&status.leader) || node_alarm_log_is_stopped(api_node(call->api)))
-        doctor_say(report, "cluster", DOCTOR_WRONG,
-                   is_parted ? ADVICE_NETWORK
-                             : "start the control log's offline members (`remora cluster status` lists them)",
-                   "the control log has no leader: volumes cannot be created, renamed or deleted");
-    else
+    if (has_passed(health, "writes"))
+        doctor_say(report, "writes", DOCTOR_WELL, "", "the store accepts writes");
+    if (has_passed(health, "audit"))
+        api_audit_name_directory(call, report);
+    if (has_passed(health, "contents") && damaged > 0)
+        doctor_say(report, "contents", DOCTOR_WARNING, "check the disk (smartctl, dmesg)",
+                   "damaged files since the node started: %llu, all repaired", (unsigned long long)damaged);
+
+    /* The judge says nothing about a cluster that this node is not part of. */
+    if (health->counts[HEALTH_EXCLUDED] > 0 || health->counts[HEALTH_NOT_JOINED] > 0)
+        return;
+
+    if (has_passed(health, "cluster"))
         doctor_say(report, "cluster", DOCTOR_WELL, "", "%zu %s alive", alive,
                    replica_plural(alive, "node is", "nodes are"));
+    if (has_passed(health, "voters"))
+        doctor_say(report, "voters", DOCTOR_WELL, "", "all storage nodes of all volumes are alive");
 }
+
+/* Investigations */
 
 /* The address was a member's of this node's cluster; "" if not. */
 static void name_former(struct api_call *call, const char *endpoint, char ret_name[GOSSIP_NAME_MAX + 1])
@@ -353,65 +298,6 @@ static void look_at_group(struct api_call *call, struct doctor_report *report)
                    gossip_group_size(member));
 }
 
-static void look_at_voters(struct api_call *call, bool is_parted, struct doctor_report *report)
-{
-    const struct node *node = api_node(call->api);
-    char stopped[NAMES_TEXT], lacking[NAMES_TEXT];
-    size_t stopped_n = node_alarm_volumes_lacking(node, true, stopped, sizeof stopped),
-           lacking_n = node_alarm_volumes_lacking(node, false, lacking, sizeof lacking);
-    if (stopped_n > 0)
-        doctor_say(
-            report, "voters", DOCTOR_WRONG,
-            is_parted ? ADVICE_NETWORK : "start the nodes that `remora volume voters NAME` lists",
-            "a majority of the storage nodes is offline for %s, so commits and calls in shared mounts fail",
-            stopped);
-    if (lacking_n > 0)
-        doctor_say(
-            report, "voters", DOCTOR_WARNING,
-            "start the offline storage nodes, or replace them (docs/guides/operations.md, \"Storage nodes\")",
-            "some storage nodes are offline for %s", lacking);
-    if (stopped_n + lacking_n == 0)
-        doctor_say(report, "voters", DOCTOR_WELL, "", "all storage nodes of all volumes are alive");
-}
-
-/* The checks `writes` and `room` cover this node's own store. */
-static void look_at_stores(struct api_call *call, struct doctor_report *report)
-{
-    const struct gossip_member *member = gossip_peer_member(api_peer(call));
-    struct gossip_member_record self, record;
-    gossip_member_self(member, &self);
-    for (size_t cursor = 0, n = 0;
-         n++ < STORES_MAX && gossip_member_next_unhealthy(member, &cursor, &record);) {
-        if (replica_id_equal(&record.store, &self.store))
-            continue;
-        if (record.store_state == GOSSIP_STORE_FAILED)
-            doctor_say(report, "stores", DOCTOR_WRONG,
-                       "run `remora doctor` on that node; free space on its disk, or repair the disk and "
-                       "restart the node",
-                       "the store of storage node %s has failed, so it acknowledges no commits", record.name);
-        else
-            doctor_say(report, "stores", DOCTOR_WARNING,
-                       "run `remora doctor` on that node; free space on its disk, or raise its --capacity",
-                       "the store of storage node %s is full", record.name);
-    }
-}
-
-/* What was written and cannot be published: the reason says what to do. */
-static void look_at_views(struct api_call *call, struct doctor_report *report)
-{
-    struct replica_views *views = gossip_peer_views(api_peer(call));
-    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
-        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        const char *problem = background_problem(call->api, info),
-                   *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
-        if (problem != NULL)
-            doctor_say(report, "commits", DOCTOR_WRONG,
-                       "fix the cause; until then, the changes stay only on this node, which keeps retrying",
-                       "the changes in %s cannot be published: %s", path != NULL ? path : info->options.label,
-                       problem);
-    }
-}
-
 /* Versions that were lost in background commits, until an explicit commit has reported them. */
 static void look_at_conflicts(struct api_call *call, struct doctor_report *report)
 {
@@ -433,16 +319,6 @@ static void look_at_conflicts(struct api_call *call, struct doctor_report *repor
                        path != NULL ? path : options->label, n, replica_plural(n, "path", "paths"),
                        (int)first.size, first.text);
     }
-}
-
-static void look_at_following(struct api_call *call, struct doctor_report *report)
-{
-    struct node_mount_info mount;
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &mount); i++)
-        if (strcmp(mount.follow_state, "stalled") == 0)
-            doctor_say(report, "following", DOCTOR_WARNING,
-                       "remove the cause; the mount keeps its version and tries again by itself",
-                       "the mount at %s is stalled: %s", mount.path, mount.follow_problem);
 }
 
 static void look_at_rewrites(struct api_call *call, struct doctor_report *report)
@@ -469,21 +345,33 @@ static void look_at_rewrites(struct api_call *call, struct doctor_report *report
 /* To an excluded node all others seem to be down, so its findings about them would mislead. */
 static void look_at_peers(struct api_call *call, struct doctor *doctor)
 {
-    const bool is_parted = doctor_network_diagnose(doctor->network, &doctor->report);
-    const char *exclusion = node_exclusion_reason(api_node(call->api));
-    if (exclusion != NULL) {
-        doctor_say(&doctor->report, "join", DOCTOR_WRONG, NODE_EXCLUSION_ADVICE,
-                   "%s, so the cluster cannot be checked from here", exclusion);
+    if (doctor->judged.health.counts[HEALTH_EXCLUDED] > 0)
         return;
-    }
-    look_at_cluster(call, is_parted, &doctor->report);
+
     look_at_join(call, &doctor->report);
     look_at_foreigners(call, &doctor->report);
     look_at_members(call, doctor);
     look_at_isolation(call, &doctor->report);
     look_at_group(call, &doctor->report);
-    look_at_voters(call, is_parted, &doctor->report);
-    look_at_stores(call, &doctor->report);
+}
+
+static void look_at_buckets(struct api_call *call)
+{
+    struct doctor *doctor = call->state;
+    const size_t n = api_doctor_bucket_count(call);
+
+    API_TASK (call) {
+        doctor->findings_before_buckets = doctor->report.n;
+        api_doctor_bucket_examine_keys(call, &doctor->report);
+        doctor->erasure.report = &doctor->report;
+        API_AWAIT(call, api_doctor_bucket_examine_erasure(call, &doctor->erasure));
+
+        if (n > 0 && doctor->report.n == doctor->findings_before_buckets &&
+            has_passed(&doctor->judged.health, "buckets"))
+            doctor_say(&doctor->report, "buckets", DOCTOR_WELL, "",
+                       "%zu %s a bucket, and there are no errors", n,
+                       replica_plural(n, "volume has", "volumes have"));
+    }
 }
 
 /* Returns whether the disk hangs. The checks of the machine would then hang too. */
@@ -522,20 +410,20 @@ void api_doctor(struct api_call *call)
             API_AWAIT(call, api_task_sleep(call, DOCTOR_SURVEY_POLL_MS));
         }
 
-        look_at_node(call, &doctor->report);
-        look_at_contents(call, &doctor->report);
-        look_at_space(call, &doctor->report);
-        look_at_pins(call, &doctor->report);
+        api_health_init(call, &doctor->judged);
+        API_AWAIT(call, api_health_ask_archivers(call, &doctor->judged));
+        health_judge(&doctor->judged.health);
+
+        /* A fault of the network comes first, because it can cause the problems. */
+        const bool is_parted = doctor_network_diagnose(doctor->network, &doctor->report);
+        list_problems(&doctor->judged.health, is_parted, &doctor->report);
+        list_passed_checks(call, &doctor->judged.health, &doctor->report);
+
         look_at_peers(call, doctor);
         look_at_required_encryption(call, &doctor->report);
-        look_at_views(call, &doctor->report);
-        api_view_keep_diagnose(call, &doctor->report);
         look_at_conflicts(call, &doctor->report);
-        look_at_following(call, &doctor->report);
         look_at_rewrites(call, &doctor->report);
         node_overview_load_diagnose(node_get_overview(api_node(call->api)), &doctor->report);
-        api_rescue_diagnose(call, &doctor->report);
-        api_audit_diagnose(call, &doctor->report);
         api_doctor_clocks_diagnose(call, &doctor->report);
         api_doctor_throughput_diagnose(call, &doctor->report);
         if (api_origin_trust_is_used(call) && node_roll_init(&doctor->roll, api_node(call->api)) == 0) {
@@ -543,8 +431,7 @@ void api_doctor(struct api_call *call)
                 API_AWAIT(call, api_task_sleep(call, NODE_ROLL_POLL_MS));
             api_origin_trust_diagnose(call, &doctor->roll, &doctor->report);
         }
-        doctor->buckets.report = &doctor->report;
-        API_AWAIT(call, api_doctor_bucket_examine(call, &doctor->buckets));
+        API_AWAIT(call, api_task_call(call, look_at_buckets));
         if (!look_at_hung_disk(doctor))
             API_AWAIT(call, api_job(call, run_doctor));
         api_pack_list(&call->result, "findings");

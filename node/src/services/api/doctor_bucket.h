@@ -1,24 +1,21 @@
-/* The findings of node.doctor about buckets. */
+/* What node.doctor finds out about buckets, beyond the problems of health/buckets.c. */
 #ifndef NODE_API_DOCTOR_BUCKET_H
 #define NODE_API_DOCTOR_BUCKET_H
 
 #include "services/api/call.h"
 #include "services/doctor/doctor.h"
 
-/* Volumes whose archivers are asked. For further ones, only what this node knows is reported. */
-#define API_DOCTOR_BUCKETS_MAX 64
+/* The number of volumes with a bucket. */
+size_t api_doctor_bucket_count(struct api_call *call);
+/* Reads this node's --bucket-key file. */
+void api_doctor_bucket_examine_keys(struct api_call *call, struct doctor_report *report);
 
-struct api_doctor_buckets {
+/* Part of the call's state. */
+struct api_doctor_erasure {
     struct doctor_report *report;
-    /* private */
-    size_t findings_before, volumes_n, waiting_n;
-    struct api_doctor_bucket {
-        struct api_doctor_buckets *all;
-        struct replica_id volume;
-    } asked[API_DOCTOR_BUCKETS_MAX];
+    struct replica_id volume; /* private */
 };
-
-/* Operation: adds the findings to the report. buckets is part of the call's state. */
-void api_doctor_bucket_examine(struct api_call *call, struct api_doctor_buckets *buckets);
+/* Operation: reports on the oldest erasure of a deleted volume. */
+void api_doctor_bucket_examine_erasure(struct api_call *call, struct api_doctor_erasure *erasure);
 
 #endif

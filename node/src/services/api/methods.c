@@ -1,5 +1,6 @@
 #include "services/api/methods.h"
 #include "services/api/audit.h"
+#include "services/api/health/method.h"
 #include "services/api/origin_refresh.h"
 #include "services/api/report.h"
 #include "services/api/view_keep.h"
@@ -12,6 +13,7 @@
 
 static const struct api_method METHODS[] = {
     {"node.info", api_cluster_node_info, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
+    {"node.health", api_health, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
     {"node.doctor", api_doctor, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
     {"node.report", api_report, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
     {"node.bench", api_bench, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},

@@ -1,6 +1,7 @@
 #include "services/api/rescue.h"
 
 #include "fs/mount/mount.h"
+#include "services/api/health/rules.h"
 #include "services/api/methods.h"
 
 #include <stdio.h>
@@ -8,9 +9,9 @@
 #include <string.h>
 
 /* The rescue that follows *cursor (0 at first); NULL: there are no more. */
-static const struct replica_view_options *next_rescue(struct api_call *call, size_t *cursor)
+static const struct replica_view_options *next_rescue(const struct gossip_peer *peer, size_t *cursor)
 {
-    struct replica_views *views = gossip_peer_views(api_peer(call));
+    struct replica_views *views = gossip_peer_views(peer);
     while (*cursor < replica_view_table_count(views)) {
         const struct replica_view_options *options =
             &replica_view_info(replica_view_table_at(views, (*cursor)++))->options;
@@ -26,7 +27,7 @@ const struct replica_view_options *api_rescue_named(struct api_call *call, const
     size_t cursor = 0;
     if (!api_is_own(call) || memchr(name, '.', n) == NULL)
         return NULL;
-    while ((rescue = next_rescue(call, &cursor)) != NULL)
+    while ((rescue = next_rescue(api_peer(call), &cursor)) != NULL)
         if (replica_bytes_compare(rescue->label, strlen(rescue->label), name, n) == 0)
             return rescue;
     return NULL;
@@ -45,14 +46,14 @@ const struct replica_view_options *api_rescue_find(struct api_call *call)
 
 /* Stranded views */
 
-const struct replica_view_options *api_rescue_of_stranded(struct api_call *call,
+const struct replica_view_options *api_rescue_of_stranded(const struct gossip_peer *peer,
                                                           const struct replica_view_options *view)
 {
     const struct replica_view_options *rescue, *newest = NULL;
     if (view->flags & REPLICA_VIEW_READ_ONLY || view->label[0] == '\0' ||
-        gossip_control_volume(gossip_peer_control(api_peer(call)), &view->volume) != NULL)
+        gossip_control_volume(gossip_peer_control(peer), &view->volume) != NULL)
         return NULL;
-    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+    for (size_t cursor = 0; (rescue = next_rescue(peer, &cursor)) != NULL;)
         if (replica_id_equal(&rescue->volume, &view->volume) &&
             (newest == NULL || rescue->snapshot > newest->snapshot))
             newest = rescue;
@@ -66,7 +67,7 @@ int api_rescue_check_close(struct api_call *call, const struct replica_view_opti
         const struct replica_view_options *other =
             &replica_view_info(replica_view_table_at(views, i))->options;
         const char *path;
-        if (api_rescue_of_stranded(call, other) != view)
+        if (api_rescue_of_stranded(api_peer(call), other) != view)
             continue;
         path = node_mounts_path(node_get_mounts(api_node(call->api)), &other->id);
         if (path != NULL)
@@ -134,64 +135,66 @@ void api_rescue_pack_names(struct api_call *call, const struct replica_id *volum
 {
     const struct replica_view_options *rescue;
     api_pack_list(out, "rescued");
-    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;)
+    for (size_t cursor = 0; (rescue = next_rescue(api_peer(call), &cursor)) != NULL;)
         if (replica_id_equal(&rescue->volume, volume))
             api_pack_cstr(out, NULL, rescue->label);
     api_pack_end(out);
 }
 
 /* The views of a lost volume stay readable, but their changes have nowhere to go. */
-static void diagnose_drafts(struct api_call *call, const struct replica_id *volume,
-                            struct doctor_report *report)
+static void judge_drafts(struct health *health, const struct replica_id *volume)
 {
-    struct replica_views *views = gossip_peer_views(api_peer(call));
+    struct replica_views *views = gossip_peer_views(health->peer);
     for (size_t i = 0; i < replica_view_table_count(views); i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        const char *path = node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id);
+        const char *path = node_mounts_path(node_get_mounts(health->node), &info->options.id);
         const struct replica_view_options *named;
         char advice[2 * REPLICA_VIEW_LABEL_MAX + 256] =
             "copy the files out of the view; they are not in the copy of the lost state";
         if (!replica_id_equal(&info->options.volume, volume) ||
             (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE))
             continue;
-        named = api_rescue_of_stranded(call, &info->options);
+        named = api_rescue_of_stranded(health->peer, &info->options);
         if (named != NULL)
             snprintf(advice, sizeof advice,
                      "copy the files with `remora get %s / DIR --label \"%s\"`, then drop them with `remora "
                      "discard` and the same name and --label",
                      named->label, info->options.label);
-        doctor_say(report, "history", DOCTOR_WRONG, advice,
-                   "%s has changes that cannot be committed, because the cluster has lost its volume",
-                   path != NULL    ? path
-                   : named != NULL ? info->options.label
-                                   : "a view without a label");
+        health_report(health, HEALTH_HISTORY_LOST, advice,
+                      "%s has changes that cannot be committed, because the cluster has lost its volume",
+                      path != NULL    ? path
+                      : named != NULL ? info->options.label
+                                      : "a view without a label");
     }
 }
 
-void api_rescue_diagnose(struct api_call *call, struct doctor_report *report)
+void api_rescue_judge(struct health *health)
 {
-    const struct gossip_control *control = gossip_peer_control(api_peer(call));
+    const struct gossip_control *control = gossip_peer_control(health->peer);
     const struct replica_view_options *rescue;
     for (size_t i = 0; i < gossip_control_volumes(control); i++) {
         const struct gossip_volume *volume = gossip_control_volume_at(control, i);
-        if (gossip_peer_is_diverged(api_peer(call), &volume->id))
-            doctor_say(
-                report, "history", DOCTOR_WRONG,
+        if (gossip_peer_is_diverged(health->peer, &volume->id) && health_may_see(health, volume->name))
+            health_report(
+                health, HEALTH_HISTORY_DIVERGED,
                 "start all storage nodes of the volume; the node follows them once they agree, and keeps a "
                 "copy of its own state",
                 "this node's history of %s has diverged from that of most storage nodes, so reloads wait",
                 volume->name);
     }
-    for (size_t cursor = 0; (rescue = next_rescue(call, &cursor)) != NULL;) {
+
+    if (!health_may_see(health, ""))
+        return;
+    for (size_t cursor = 0; (rescue = next_rescue(health->peer, &cursor)) != NULL;) {
         const struct gossip_volume *volume = gossip_control_volume(control, &rescue->volume);
-        doctor_say(report, "history", DOCTOR_WRONG,
-                   "copy what you need out of it with `remora get NAME PATH DIR`, then drop it with `remora "
-                   "discard NAME`; see docs/guides/recovery.md, \"After storage nodes were restored\"",
-                   "the cluster has lost %s%s that this node had, probably because it was restored from an "
-                   "older snapshot; this node's state is kept as %s",
-                   volume != NULL ? "commits of " : "a volume", volume != NULL ? volume->name : "",
-                   rescue->label);
+        health_report(
+            health, HEALTH_HISTORY_LOST,
+            "copy what you need out of it with `remora get NAME PATH DIR`, then drop it with `remora "
+            "discard NAME`; see docs/guides/recovery.md, \"After storage nodes were restored\"",
+            "the cluster has lost %s%s that this node had, probably because it was restored from an "
+            "older snapshot; this node's state is kept as %s",
+            volume != NULL ? "commits of " : "a volume", volume != NULL ? volume->name : "", rescue->label);
         if (volume == NULL)
-            diagnose_drafts(call, &rescue->volume, report);
+            judge_drafts(health, &rescue->volume);
     }
 }

@@ -4,7 +4,7 @@
 #define NODE_API_RESCUE_H
 
 #include "services/api/call.h"
-#include "services/doctor/doctor.h"
+#include "services/api/health/health.h"
 
 /* The rescued copy that the call's parameter `volume` names, borrowed; NULL: it names none. The call is not
  * answered. */
@@ -15,7 +15,7 @@ const struct replica_view_options *api_rescue_named(struct api_call *call, const
 
 /* A view of a volume that the cluster has lost is *stranded*: it cannot commit, and is addressed by the name of
  * a rescued copy and its own label. Returns that copy, borrowed; NULL: the view is not stranded. */
-const struct replica_view_options *api_rescue_of_stranded(struct api_call *call,
+const struct replica_view_options *api_rescue_of_stranded(const struct gossip_peer *peer,
                                                           const struct replica_view_options *view);
 
 /* Refuses to close a rescued copy that gives a stranded view its name. 0, or the call is answered. */
@@ -27,8 +27,7 @@ void api_rescue_open(struct api_call *call);
 /* Appends the names of the volume's rescued copies, under the key "rescued". */
 void api_rescue_pack_names(struct api_call *call, const struct replica_id *volume, struct api_pack *out);
 
-/* Adds the findings about rescued copies, and about volumes whose history differs from that of their
- * voters. */
-void api_rescue_diagnose(struct api_call *call, struct doctor_report *report);
+/* Reports the rescued copies, and the volumes whose history differs from that of their voters. */
+void api_rescue_judge(struct health *health);
 
 #endif

@@ -153,7 +153,7 @@ static void list_views(struct api_call *call)
         if ((info->options.flags & REPLICA_VIEW_FIXED) != 0 &&
             info->options.version.kind != REPLICA_VIEW_LATEST)
             continue; /* It belongs to a mount (fs/mount/snapshot/versions.h). */
-        under = is_rescue ? &info->options : api_rescue_of_stranded(call, &info->options);
+        under = is_rescue ? &info->options : api_rescue_of_stranded(api_peer(call), &info->options);
         if (rescue != NULL ? rescue != under : is_rescue)
             continue; /* a rescued copy is listed only under its own name */
         api_pack_map(&call->page, NULL);

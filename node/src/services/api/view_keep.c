@@ -4,7 +4,6 @@
 #include "platform/process/log.h"
 #include "replica/fair_share.h"
 #include "replica/number.h"
-#include "replica/plural.h"
 #include "replica/view_leftover.h"
 #include "services/api/api_internal.h"
 #include "services/api/fs.h"
@@ -173,10 +172,10 @@ bool api_view_keep_is_spent(const struct node_api *api, const struct replica_vie
 /* Reporting */
 
 /* `remora run --label` may have resumed the view. */
-static bool is_waiting(const struct api_call *call, const struct replica_view_info *info)
+bool api_view_keep_is_waiting(const struct node_api *api, const struct replica_view_info *info)
 {
     return info->dirty > 0 && api_view_keep_is_kept(info) &&
-           node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id) == NULL;
+           node_mounts_path(node_get_mounts(api_node(api)), &info->options.id) == NULL;
 }
 
 size_t api_view_keep_count(const struct api_call *call, const struct replica_id *volume)
@@ -193,27 +192,8 @@ size_t api_view_keep_count(const struct api_call *call, const struct replica_id 
         const bool is_due = (info->options.flags & REPLICA_VIEW_PRIVATE) && api_view_keep_is_due(info) &&
                             info->options.uid == call->uid &&
                             !api_view_owner_exists(call->api, &info->options.id);
-        if (is_due || (is_waiting(call, info) && api_view_owner_allows(call, view)))
+        if (is_due || (api_view_keep_is_waiting(call->api, info) && api_view_owner_allows(call, view)))
             n++;
     }
     return n;
-}
-
-void api_view_keep_diagnose(const struct api_call *call, struct doctor_report *report)
-{
-    struct replica_views *views = gossip_peer_views(api_peer(call));
-    const struct replica_view_info *example = NULL;
-    size_t n = 0;
-    for (size_t i = 0; views != NULL && i < replica_view_table_count(views); i++) {
-        const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
-        if (is_waiting(call, info) && n++ == 0)
-            example = info;
-    }
-    if (example != NULL)
-        doctor_say(report, "unpublished", DOCTOR_WARNING,
-                   "`remora discard` lists them; `remora commit VOL --label LABEL` publishes them, and "
-                   "`remora discard VOL --label LABEL` drops them",
-                   "this node keeps the changes of %zu %s that ended without a commit, such as %s --label %s",
-                   n, replica_plural(n, "program", "programs"), volume_name(call->api, example),
-                   example->options.label);
 }

@@ -11,7 +11,6 @@
 #define NODE_API_VIEW_KEEP_H
 
 #include "services/api/call.h"
-#include "services/doctor/doctor.h"
 
 void api_view_keep(struct api_call *call);
 
@@ -25,8 +24,9 @@ void api_view_keep_await(struct api_call *call);
 bool api_view_keep_is_spent(const struct node_api *api, const struct replica_view_info *info);
 
 bool api_view_keep_is_kept(const struct replica_view_info *info);
+/* Whether a kept view has changes, and is not mounted. */
+bool api_view_keep_is_waiting(const struct node_api *api, const struct replica_view_info *info);
 /* The number of kept views of a volume that the caller may use. */
 size_t api_view_keep_count(const struct api_call *call, const struct replica_id *volume);
-void api_view_keep_diagnose(const struct api_call *call, struct doctor_report *report);
 
 #endif

@@ -5,7 +5,7 @@
  * During a flush the status is polled, and the shrinking backlog is reported as progress. */
 #include "backends/bucket/counters.h"
 #include "daemon/shell/node.h"
-#include "services/api/bucket_health.h"
+#include "gossip/bucket_access.h"
 #include "services/api/methods.h"
 #include "services/api/volume_bucket.h"
 
@@ -139,12 +139,17 @@ static void attach_bucket(struct api_call *call)
     }
 }
 
-static void pack_health(struct api_call *call, const struct gossip_volume *volume)
+/* An archiver of release 0.7 does not ask the other voters, and no voter tests the bucket of a fenced volume. */
+static void pack_ready_voters(struct api_call *call)
 {
-    struct api_bucket_health health;
+    struct gossip_bucket_access access = {.ready_n = 0};
+    struct gossip_bucket_status status;
+    struct replica_pack_reader reader;
 
-    api_bucket_health_judge(call, volume, call->answer, call->answer_n, &health);
-    api_bucket_health_pack(&call->result, &health);
+    replica_pack_reader_init(&reader, call->answer, call->answer_n);
+    const bool is_known = gossip_bucket_status_read(&reader, &status) == 0 && !status.is_fenced &&
+                          REPLICA_READ(&reader, gossip_bucket_access_code, &access) == 0;
+    api_pack_uint_or_nil(&call->result, "ready_voters", is_known, access.ready_n);
 }
 
 void api_volume_bucket(struct api_call *call)
@@ -174,7 +179,7 @@ void api_volume_bucket(struct api_call *call)
             return;
         }
         api_volume_bucket_pack_status(call, volume, &status, &call->result);
-        pack_health(call, volume);
+        pack_ready_voters(call);
         api_call_reply(call);
     }
 }

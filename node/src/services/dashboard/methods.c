@@ -24,6 +24,7 @@ static const struct method {
     bool begins; /* without `after` it is a new listing, in a new view */
     struct param params[PARAMS_MAX];
 } METHODS[] = {
+    {"node.health", false, false, {{0}}},
     {"cluster.status", false, false, {{0}}},
     {"cluster.members", false, false, {{0}}},
     {"cluster.transfers", false, false, {{"volume", TEXT}}},

@@ -43,30 +43,45 @@ void doctor_report_close(struct doctor_report *report)
     replica_buffer_close(&report->items);
 }
 
-void doctor_say(struct doctor_report *report, const char *check, enum doctor_state state, const char *advice,
-                const char *format, ...)
+void doctor_report_add(struct doctor_report *report, const struct doctor_finding *finding)
 {
     static const char *const STATES[] = {"well", "warning", "wrong"};
     struct replica_buffer *out = &report->items;
+
+    assert(finding->state == DOCTOR_WELL || finding->advice[0] != '\0');
+
+    replica_pack_map(out, finding->code != NULL ? 6 : 5);
+    replica_pack_cstr(out, "check");
+    replica_pack_cstr(out, finding->check);
+    if (finding->code != NULL) {
+        replica_pack_cstr(out, "code");
+        replica_pack_cstr(out, finding->code);
+    }
+    replica_pack_cstr(out, "state");
+    replica_pack_cstr(out, STATES[finding->state]);
+    replica_pack_cstr(out, "text");
+    replica_pack_cstr(out, finding->text);
+    replica_pack_cstr(out, "advice");
+    replica_pack_cstr(out, finding->state == DOCTOR_WELL ? "" : finding->advice);
+    replica_pack_cstr(out, "redacted");
+    replica_pack_cstr(out, finding->redacted);
+    report->n++;
+}
+
+void doctor_say(struct doctor_report *report, const char *check, enum doctor_state state, const char *advice,
+                const char *format, ...)
+{
     char text[TEXT_MAX], redacted[TEXT_MAX];
     va_list arguments;
-    assert(state == DOCTOR_WELL || advice[0] != '\0'); /* what is wrong comes with what to do */
+
     va_start(arguments, format);
     node_redact_format(redacted, sizeof redacted, format, arguments);
     vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    replica_pack_map(out, 5);
-    replica_pack_cstr(out, "check");
-    replica_pack_cstr(out, check);
-    replica_pack_cstr(out, "state");
-    replica_pack_cstr(out, STATES[state]);
-    replica_pack_cstr(out, "text");
-    replica_pack_cstr(out, text);
-    replica_pack_cstr(out, "advice");
-    replica_pack_cstr(out, state == DOCTOR_WELL ? "" : advice);
-    replica_pack_cstr(out, "redacted");
-    replica_pack_cstr(out, redacted);
-    report->n++;
+
+    doctor_report_add(
+        report, &(struct doctor_finding){
+                    .check = check, .state = state, .text = text, .advice = advice, .redacted = redacted});
 }
 
 /* The key */
@@ -76,7 +91,7 @@ static void look_at_key(struct doctor_report *report, const struct node_config *
     struct gossip_principal principal;
     struct node_keyring *keyring;
     char *message = NULL;
-    uint64_t expires_ms, hours, now_ms = node_wall_ms();
+    uint64_t expires_ms, now_ms = node_wall_ms();
     if (config->key == NULL) {
         doctor_say(report, "key", DOCTOR_WELL, "",
                    "no key is set, so this is a single-node cluster on loopback");
@@ -89,18 +104,11 @@ static void look_at_key(struct doctor_report *report, const struct node_config *
         return;
     }
     expires_ms = node_keyring_expires(keyring);
-    hours = expires_ms > now_ms ? (expires_ms - now_ms) / 3600000 : 0;
     if (expires_ms != 0 && expires_ms <= now_ms)
         doctor_say(
             report, "key", DOCTOR_WRONG,
             "create a new credential with `remora keygen --from`, replace the file, and send the node SIGHUP",
             "the credential in %s has expired, so peers refuse this node", config->key);
-    else if (expires_ms != 0 && expires_ms - now_ms < NODE_KEY_SOON_MS)
-        doctor_say(
-            report, "key", DOCTOR_WARNING,
-            "create a new credential with `remora keygen --from`, replace the file, and send the node SIGHUP",
-            "the credential in %s expires in %llu %s", config->key, (unsigned long long)hours,
-            replica_plural(hours, "hour", "hours"));
     else
         doctor_say(report, "key", DOCTOR_WELL, "", "%s is valid (%zu %s)", config->key,
                    node_keyring_count(keyring), replica_plural(node_keyring_count(keyring), "key", "keys"));

@@ -9,13 +9,22 @@
 
 enum doctor_state { DOCTOR_WELL, DOCTOR_WARNING, DOCTOR_WRONG };
 
-/* items: MessagePack, {check, state, text, advice, redacted} each: docs/reference/api.md, node.doctor. */
+/* items: MessagePack, {check, code, state, text, advice, redacted} each: docs/reference/api.md, node.doctor. */
 struct doctor_report {
     struct replica_buffer items;
     size_t n;
 };
 void doctor_report_init(struct doctor_report *report);
 void doctor_report_close(struct doctor_report *report);
+
+struct doctor_finding {
+    const char *check;
+    const char *code; /* of a problem that the node's judge has found, or NULL */
+    enum doctor_state state;
+    const char *text, *advice, *redacted;
+};
+/* finding is borrowed. */
+void doctor_report_add(struct doctor_report *report, const struct doctor_finding *finding);
 /* advice: what to do, "" if nothing; borrowed. */
 void doctor_say(struct doctor_report *report, const char *check, enum doctor_state state, const char *advice,
                 const char *format, ...) __attribute__((format(printf, 5, 6)));

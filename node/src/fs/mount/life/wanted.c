@@ -457,6 +457,27 @@ bool node_mounts_are_pending(const struct node_mounts *mounts)
     return false;
 }
 
+/* A resumed mount already serves, although only the next tick marks its setting as done. */
+static bool is_resumed(const struct wanted *wanted)
+{
+    REPLICA_LIST_EACH (const struct node_mount, mount, &wanted->of->mounts->all, link)
+        if (mount->setting == wanted->setting && mount->resumed_ms != 0 && !mount->is_displaced)
+            return true;
+    return false;
+}
+
+void node_mounts_each_missing(const struct node_mounts *mounts,
+                              void (*found)(void *context, const char *path, const char *reason),
+                              void *context)
+{
+    if (mounts == NULL || mounts->wanted == NULL)
+        return;
+
+    REPLICA_LIST_EACH (const struct wanted, wanted, &mounts->wanted->list, link)
+        if (wanted->words != NULL && !wanted->is_done && !is_resumed(wanted))
+            found(context, wanted->path, wanted->said);
+}
+
 static struct wanted *add_wanted(struct mount_wanted *all, const char *path)
 {
     struct wanted *wanted = calloc(1, sizeof *wanted);

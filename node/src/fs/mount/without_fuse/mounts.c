@@ -33,6 +33,15 @@ bool node_mounts_are_pending(const struct node_mounts *mounts)
     return false;
 }
 
+void node_mounts_each_missing(const struct node_mounts *mounts,
+                              void (*found)(void *context, const char *path, const char *reason),
+                              void *context)
+{
+    (void)mounts;
+    (void)found;
+    (void)context;
+}
+
 bool node_mounts_take_url(struct node_mounts *mounts, uint64_t *ret_setting, const char **ret_url)
 {
     (void)mounts;

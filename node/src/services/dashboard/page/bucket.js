@@ -1,11 +1,9 @@
-// The line about a volume's bucket, and the problems of all buckets.
+// The line about a volume's bucket.
 import { h, say } from "./dom.js";
 import { call } from "./node.js";
 import { ago, bytes, count, plural, shown } from "./text.js";
 
 const AGAIN_MS = 3000; // between requests, each of which goes to the volume's archiver
-const SURVEY_MS = 10000; // between two rounds over all buckets
-const SURVEYED_MAX = 64; // volumes, as in `remora doctor`
 
 /** @param {any} status of volume.bucket @param {number} now */
 function describe(status, now) {
@@ -15,28 +13,6 @@ function describe(status, now) {
   const lost = status.lost_files > 0 ? `. The data of ${plural(status.lost_files, "file")} is lost` : "";
   const error = status.error ?? status.this_node.error;
   return `${bytes(status.size)} in ${plural(status.objects, status.encrypted ? "encrypted object" : "object")}, ${lag}, ${point}, ${requests}${lost}${error === null ? "" : `. Error: ${shown(error)}`}`;
-}
-
-let surveyedAt = 0; // Infinity while a round is running
-
-/** Refreshes store.bucketProblems when that is due. @param {import("./main.js").Store} store */
-export async function surveyBuckets(store)
-{
-    if (Date.now() - surveyedAt < SURVEY_MS)
-        return;
-    surveyedAt = Infinity;
-    const volumes = store.status.volumes.filter((/** @type {any} */ volume) =>
-                                                    volume.bucket !== null && !volume.bucket.fenced);
-    const found = [];
-    for (const {name} of volumes.slice(0, SURVEYED_MAX)) {
-        try {
-            found.push(...(await call("volume.bucket", {name})).problems);
-        } catch {
-            // The status line names storage nodes that do not answer anyway.
-        }
-    }
-    store.bucketProblems = found;
-    surveyedAt = Date.now();
 }
 
 /** @param {import("./main.js").Store} store @param {string} name */

@@ -1,7 +1,11 @@
-// What is wrong, in sentences: the worst first.
-import { plural, shown } from "./text.js";
+// The status line: the node's problems, which it judges itself (node.health), the worst first.
+import {call} from "./node.js";
+import {shown} from "./text.js";
 
-const BUCKET_PROBLEMS_MAX = 2; // Each is a long sentence, and `remora doctor` lists all.
+const AGAIN_MS = 3000;    // between requests, each of which goes to the buckets' archivers
+const PROBLEMS_SHOWN = 3; // Each is a long sentence, and `remora doctor` lists all.
+
+/** @typedef {{code: string, severity: "error" | "warning", text: string, remedy: string}} Problem */
 
 /** @param {{state: string}[]} voters */
 export function alive(voters) {
@@ -20,30 +24,43 @@ export function lack(volume) {
   return here < volume.voters.length ? "missing" : "";
 }
 
-/** @param {string[]} names */
-function list(names) {
-  const some = names.slice(0, 3).map(shown);
-  return names.length > 3 ? `${some.join(", ")} and ${names.length - 3} more` : some.join(", ");
+let askedAt = 0; // Infinity while a request is running
+
+/** Refreshes store.problems when that is due. @param {import("./main.js").Store} store */
+export async function refreshProblems(store)
+{
+    if (store.problems !== null && Date.now() - askedAt < AGAIN_MS)
+        return;
+    if (askedAt === Infinity)
+        return;
+    askedAt = Infinity;
+    try {
+        store.problems = (await call("node.health", {})).problems;
+    } catch (failure) {
+        const text = `the node's health is unknown: ${/** @type {Error} */ (failure).message}`;
+        store.problems =
+            [ {code : "unknown", severity : "warning", text, remedy : "run `remora doctor` on it"} ];
+    }
+    askedAt = Date.now();
 }
 
-/** @param {import("./main.js").Store} store @returns {{bad: boolean, text: string}[]} */
-export function problems(store) {
-  const { status, members } = store;
-  const found = [];
-  if (status === null) return [];
-  const others = members.filter((member) => !member.self && member.state !== "left");
-  const gone = others.filter((member) => member.state !== "alive");
-  const stopped = status.volumes.filter((/** @type {any} */ volume) => lack(volume) === "stopped");
-  const fenced = status.volumes.filter((/** @type {any} */ volume) => volume.bucket?.fenced);
-  if (status.waiting !== "") found.push({ bad: true, text: `This node is not in a cluster yet: ${status.waiting}` });
-  if (others.length > 0 && gone.length === others.length) found.push({ bad: true, text: "This node is isolated: it cannot reach any peer" });
-  if (stopped.length > 0)
-    found.push({ bad: true, text: `Nothing can be committed to ${list(stopped.map((/** @type {any} */ volume) => volume.name))}: a majority of the storage nodes is offline` });
-  if (status.waiting === "" && status.leader === null) found.push({ bad: true, text: "No volume can be created or deleted: a majority of the control log's members is offline" });
-  for (const {text, remedy} of store.bucketProblems.slice(0, BUCKET_PROBLEMS_MAX))
-      found.push({bad : true, text : shown(`${text[0].toUpperCase()}${text.slice(1)}; ${remedy}`)});
-  if (gone.length > 0 && gone.length < others.length) found.push({ bad: false, text: `${list(gone.map((member) => member.name))} ${gone.length === 1 ? "is" : "are"} not responding` });
-  if (fenced.length > 0) found.push({ bad: false, text: `Nothing can be committed to ${list(fenced.map((/** @type {any} */ volume) => volume.name))}: another volume has taken over the bucket` });
-  if (status.fetches.stalled > 0) found.push({ bad: false, text: `This node has ${plural(status.fetches.stalled, "stalled transfer")}` });
-  return found;
+/** @param {Problem} problem */
+function sentence({text, remedy})
+{
+    // A text may begin with a path or a name, whose case must stay.
+    return shown(`${text}; ${remedy}.`);
+}
+
+/** @param {Problem[] | null} problems null: the node has not answered yet @returns {{level: string, text: string}} */
+export function statusLine(problems)
+{
+    if (problems === null)
+        return {level : "", text : "…"};
+    if (problems.length === 0)
+        return {level : "well", text : "Healthy"};
+
+    const lines = problems.slice(0, PROBLEMS_SHOWN).map(sentence);
+    if (problems.length > PROBLEMS_SHOWN)
+        lines.push(`\`remora doctor\` lists ${problems.length - PROBLEMS_SHOWN} more.`);
+    return {level : problems[0].severity === "error" ? "bad" : "warn", text : lines.join("\n")};
 }

@@ -1,9 +1,8 @@
 // The page: which view is shown, and what all of them know of the cluster.
-import {surveyBuckets} from "./bucket.js";
 import { commits } from "./commits.js";
 import { h, mark, say, sayMarked } from "./dom.js";
 import { guest } from "./guest.js";
-import { problems } from "./health.js";
+import {refreshProblems, statusLine} from "./health.js";
 import { begin, NodeError, session, watch } from "./node.js";
 import { nodes } from "./nodes.js";
 import { overview } from "./overview.js";
@@ -18,7 +17,7 @@ import { volume } from "./volume.js";
  * @typedef {object} Store
  * @property {any} status of cluster.status
  * @property {any[]} members
- * @property {{text: string, remedy: string}[]} bucketProblems of volume.bucket, for all volumes
+ * @property {import("./health.js").Problem[] | null} problems of node.health; null: the node has not answered yet
  * @property {any} transfers of cluster.transfers; null: the node does not tell; undefined: it has not spoken yet
  * @property {() => number} now the node's clock
  * @property {boolean} writes whether this link may restore files
@@ -33,7 +32,7 @@ const AGAIN_MS = 2000; // between two tries to reach the node
 const store = {
     status : null,
     members : [],
-    bucketProblems : [],
+    problems : null,
     transfers : undefined,
     now : () => Date.now() + skew,
     writes : false,
@@ -80,9 +79,17 @@ function route() {
 
 function tell() {
   const seconds = Math.round((Date.now() - heardAt) / 1000);
-  const found = stream === "live" ? (refusal === "" ? problems(store) : [{ bad: true, text: refusal }]) : [{ bad: true, text: heardAt === 0 ? "The node is not responding" : "The node is not responding; this is its last known state" }];
-  sayMarked(state, found.length === 0 ? "Healthy" : found.map((problem) => problem.text).join(". "));
-  mark(state, "data-level", found.some((problem) => problem.bad) ? "bad" : found.length > 0 ? "warn" : "well");
+  let line = statusLine(store.problems);
+  if (stream !== "live")
+      line = {
+          level : "bad",
+          text : heardAt === 0 ? "The node is not responding"
+                               : "The node is not responding; this is its last known state"
+      };
+  else if (refusal !== "")
+      line = {level : "bad", text : refusal};
+  sayMarked(state, line.text);
+  mark(state, "data-level", line.level);
   mark(document.body, "data-stale", stream !== "live" && heardAt > 0 ? String(seconds > 0) : null);
 }
 
@@ -98,7 +105,7 @@ function hear(event, answer) {
     store.status = answer.result;
     store.traffic.push({ at: heardAt, received: answer.result.received_bytes, sent: answer.result.sent_bytes });
     if (store.traffic.length > TRAFFIC_KEPT) store.traffic.shift();
-    surveyBuckets(store).then(tell);
+    refreshProblems(store).then(tell);
   } else if (event === "members" && answer.result) {
     store.members = answer.result.members;
     const self = store.members.find((member) => member.self);
@@ -155,7 +162,7 @@ async function start() {
   Object.assign(store, {
       status : null,
       members : [],
-      bucketProblems : [],
+      problems : null,
       transfers : undefined,
       writes : link.writes,
       traffic : []

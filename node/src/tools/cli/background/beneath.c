@@ -10,6 +10,8 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#define ADVICE "; " MOUNT_HIDDEN_ADVICE
+
 /* The topic shows only its first lines, and no other command of everyday use mentions these files. */
 static void add_first(struct background_topic *topic, const char *text)
 {
@@ -43,7 +45,8 @@ static void add_finding(void *context, const char *path, const char *text, bool 
     if (is_examined(survey, path))
         return;
 
-    snprintf(line, sizeof line, "%.*s", (int)sizeof line - 1, text);
+    snprintf(line, sizeof line, "%.*s%s", (int)(sizeof line - sizeof ADVICE), text,
+             is_misplaced ? ADVICE : "");
     cli_format_tame(line);
 
     /* Files that were there before the first mount, such as .gitkeep, must not make `status` fail. */

@@ -1,7 +1,6 @@
 /* remora status */
 #include "client/client.h"
 #include "client/socket_path.h"
-#include "platform/process/advice.h"
 #include "platform/process/mount_table.h"
 #include "replica/plural.h"
 #include "tools/cli/background/beneath.h"
@@ -12,6 +11,7 @@
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/release.h"
 #include "tools/cli/background/service.h"
+#include "tools/cli/background/status_health.h"
 #include "tools/cli/background/status_losses.h"
 #include "tools/cli/background/status_mounts.h"
 #include "tools/cli/background/summary.h"
@@ -48,6 +48,8 @@ static void print_health(const struct background_summary *summary)
            cli_value_label(info, "version"), cli_value_number(info, "pid"));
     if (summary->problems.n > 0)
         print_topic("problems", &summary->problems);
+    if (summary->warnings.n > 0)
+        print_topic("warnings", &summary->warnings);
 
     printf(ROW "%llu %s online, %zu %s; this node is at %s\n", "cluster", members,
            replica_plural(members, "node", "nodes"), volumes, replica_plural(volumes, "volume", "volumes"),
@@ -151,6 +153,7 @@ static void print_for_scripts(struct cli *cli, struct background_summary *summar
 
     cli_print_json(cli,
                    FIELDS(field_bool("working", n == 0), field_texts("problems", problems, n),
+                          cli_value_field("health", cli_value_get(summary->health, "problems")),
                           cli_value_pick(info, "name"), cli_value_pick(info, "version"),
                           cli_value_pick(info, "pid"), cli_value_pick(info, "endpoint"),
                           cli_value_pick(info, "data"), field_text("socket", cli->remora->path),
@@ -184,12 +187,6 @@ static int explain_absence(const char *socket, pid_t background, const char *log
     return code;
 }
 
-static bool is_unjoined_cache(const struct background_state *state, const struct background_summary *summary)
-{
-    return summary->is_managed && !cli_value_has(summary->info, "cluster") &&
-           background_options_are_of_cache(&state->remembered);
-}
-
 static int show_status(struct cli *cli, const struct background_state *state)
 {
     const struct background_path log = background_state_log(state);
@@ -210,17 +207,15 @@ static int show_status(struct cli *cli, const struct background_state *state)
     const char *own_log = pid != 0 && pid == background ? log.text : NULL;
     const bool is_of_service = socket_path_is_shared(cli->remora->path) && socket_path_has_service();
     struct background_summary summary = {.is_managed = own_log != NULL || is_of_service};
-    const int code = background_summary_gather(cli, &summary);
+    int code = background_summary_gather(cli, &summary);
+    if (code == 0)
+        code = background_status_health_gather(cli, &summary);
     if (code == 0)
         background_tokens_check(cli, state, &summary);
     if (code == 0)
         background_beneath_add(cli, &summary);
     if (code == 0)
         background_left_add_lines(cli, &summary);
-    if (code == 0 && is_unjoined_cache(state, &summary))
-        background_summary_add(&summary.problems, NODE_ADVICE_UNJOINED_CACHE);
-    if (own_log != NULL)
-        background_summary_add_unmounted(&summary.problems, &state->remembered, summary.mounts);
 
     if (code == 0 && cli->json)
         print_for_scripts(cli, &summary, state->is_service ? NULL : own_log);

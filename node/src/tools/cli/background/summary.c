@@ -2,7 +2,6 @@
 
 #include "fs/mount/life/point.h"
 #include "platform/config/mount_words.h"
-#include "platform/process/advice.h"
 #include "platform/process/text.h"
 #include "replica/plural.h"
 
@@ -23,67 +22,6 @@ void background_summary_add(struct background_topic *topic, const char *format, 
     va_start(arguments, format);
     vsnprintf(topic->lines[at], sizeof topic->lines[at], format, arguments);
     va_end(arguments);
-}
-
-static void add_unhealthy_store(struct background_topic *problems, const struct cli_value *store)
-{
-    const char *name = cli_value_label(store, "name");
-
-    if (strcmp(cli_value_text(store, "state"), "full") == 0)
-        background_summary_add(problems,
-                               "the store of %s is marked as full; on that node, `remora volume info "
-                               "--space` shows what holds its disk",
-                               name);
-    else
-        background_summary_add(problems, "the store of %s is marked as %s", name,
-                               cli_value_label(store, "state"));
-}
-
-static void find_problems(struct background_summary *summary)
-{
-    struct background_topic *problems = &summary->problems;
-    const char *waiting = cli_value_label(summary->cluster, "waiting");
-
-    /* To an excluded node all others seem to be down, so its further problems would mislead. */
-    if (cli_value_has(summary->info, "exclusion")) {
-        background_summary_add(problems, "%s; join again with a new token",
-                               cli_value_label(summary->info, "exclusion"));
-        return;
-    }
-
-    if (waiting[0] != '\0')
-        background_summary_add(problems, "%s", waiting);
-    if (cli_value_has(summary->cluster, "write_problem"))
-        background_summary_add(problems, "writes on this node fail: %s",
-                               cli_value_label(summary->cluster, "write_problem"));
-
-    CLI_EACH (node, summary->cluster, "dials_only")
-        if (cli_value_bool(node, "storage"))
-            background_summary_add(problems,
-                                   "the storage node %s gets no volumes, because its ports are unreachable",
-                                   cli_value_label(node, "name"));
-    CLI_EACH (store, summary->cluster, "unhealthy_stores")
-        add_unhealthy_store(problems, store);
-    CLI_EACH (view, summary->cluster, "unpublished")
-        background_summary_add(problems, "%s cannot be committed: %s", cli_value_label(view, "path"),
-                               cli_value_label(view, "reason"));
-    CLI_EACH (mount, summary->mounts, "mounts")
-        if (cli_value_text(mount, "follow_problem")[0] != '\0')
-            background_summary_add(problems, "%s is not following: %s", cli_value_label(mount, "path"),
-                                   cli_value_label(mount, "follow_problem"));
-    CLI_EACH (mount, summary->mounts, "mounts")
-        if (cli_value_bool(mount, "deleted") && !cli_value_bool(mount, "read_only"))
-            background_summary_add(problems,
-                                   "%s cannot be committed, because its volume was deleted; unmount it, "
-                                   "unless you undelete the volume",
-                                   cli_value_label(mount, "path"));
-    CLI_EACH (mount, summary->mounts, "mounts")
-        if (cli_value_bool(mount, "at_quota"))
-            background_summary_add(
-                problems,
-                "writes in %s fail, because its volume is at its quota; remove files, also any "
-                "lost+found-* that you do not need, or raise the quota",
-                cli_value_label(mount, "path"));
 }
 
 /* Mounts */
@@ -147,18 +85,6 @@ bool background_summary_is_storage_online(const struct cli_value *member)
            strcmp(cli_value_text(member, "state"), "alive") == 0;
 }
 
-static void report_lost_control(struct background_summary *summary, size_t online, size_t voters)
-{
-    summary->lacks_quorum = true;
-    background_summary_add(&summary->problems, "the cluster has no quorum: %zu of %zu %s online", online,
-                           voters, replica_plural(voters, "storage node", "storage nodes"));
-
-    /* Any storage node that is online would pass a new address on. */
-    if (summary->is_managed && summary->storage_nodes == 0)
-        background_summary_add(&summary->problems,
-                               "no storage node answers. Start one; " NODE_ADVICE_NEW_ADDRESS);
-}
-
 /* Without the control log, no voter can be replaced, so it limits what any volume survives. */
 static int gather_control(struct cli *cli, struct background_summary *summary)
 {
@@ -181,8 +107,7 @@ static int gather_control(struct cli *cli, struct background_summary *summary)
     summary->control_online = online;
     summary->has_offline_voter |= online < voters;
     summary->control_failures = count_spare(MIN(online, voters), voters);
-    if (voters > 0 && 2 * online <= voters)
-        report_lost_control(summary, online, voters);
+    summary->lacks_quorum |= voters > 0 && 2 * online <= voters;
     return 0;
 }
 
@@ -212,15 +137,11 @@ static size_t count_spare_voters(struct background_summary *summary, const struc
     const size_t voters = cli_value_count(state, "voters"), online = count_online_voters(state);
 
     summary->has_offline_voter |= online < voters;
-    if (online < voters && summary->degraded == NULL)
-        summary->degraded = state;
+    summary->has_degraded_volume |= online < voters;
     if (2 * online > voters)
         return MIN(count_spare(online, voters), summary->control_failures);
 
     summary->lacks_quorum = true;
-    background_summary_add(&summary->problems, "volume %s has no quorum: %zu of %zu %s online",
-                           cli_value_label(state, "name"), online, voters,
-                           replica_plural(voters, "storage node", "storage nodes"));
     return 0;
 }
 
@@ -259,9 +180,6 @@ static size_t summarize_bucket(struct cli *cli, struct background_summary *summa
     if (!cli_value_has(bucket, "error"))
         summary->recoverable_volumes++;
 
-    CLI_EACH (problem, bucket, "problems")
-        background_summary_add(&summary->problems, "%s; %s", cli_value_label(problem, "text"),
-                               cli_value_label(problem, "remedy"));
     if (cli_value_has(bucket, "ready_voters"))
         ready = cli_value_number(bucket, "ready_voters");
 
@@ -375,7 +293,6 @@ int background_summary_gather(struct cli *cli, struct background_summary *summar
     code = cli_call_method(cli, "mount.list", NULL, &summary->mounts);
     if (code != 0)
         return code;
-    find_problems(summary);
 
     /* The summary is still of use without the losses. */
     (void)cli_call_bare(cli->remora, "node.losses", NULL, -1, &summary->losses);
@@ -400,7 +317,7 @@ void background_summary_close(struct background_summary *summary)
     cli_value_destroy(&summary->mounts);
     cli_value_destroy(&summary->members);
     cli_value_destroy(&summary->losses);
-    summary->degraded = NULL;
+    cli_value_destroy(&summary->health);
     summary->weakest = NULL;
     summary->unreached = NULL;
     summary->single = NULL;

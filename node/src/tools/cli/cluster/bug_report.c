@@ -19,9 +19,10 @@
 #define LOG_TAIL_SIZE  (32 << 10) /* about 200 lines */
 
 /* Keys, and labels of metrics, whose texts come from the program and never from a user. */
-static const char *const PLAIN_KEYS[] = {"check",    "event", "features", "follow_state", "level",  "phase",
-                                         "redacted", "roles", "state",    "time",         "version"};
-static const char *const PLAIN_LABELS[] = {"cause", "le", "operation", "reason", "state", "version"};
+static const char *const PLAIN_KEYS[] = {"check", "code",     "event", "features", "follow_state", "level",
+                                         "phase", "redacted", "roles", "state",    "time",         "version"};
+static const char *const PLAIN_LABELS[] = {"cause",  "code",     "le",    "operation",
+                                           "reason", "severity", "state", "version"};
 
 struct report {
     struct replica_buffer out;

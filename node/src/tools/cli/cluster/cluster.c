@@ -401,6 +401,7 @@ static int try_volume(struct wait *wait, const char *volume)
 }
 
 #define MOUNT_PROBE_MS 2000 /* for one try */
+#define PROBLEMS_MS    500  /* after the timeout, which a probe exceeds by only a little */
 
 static int try_mounted(struct wait *wait, const char *path)
 {
@@ -431,10 +432,31 @@ static int look(struct wait *wait)
     return error == 0 && mounted != NULL ? try_mounted(wait, mounted) : error;
 }
 
+/* A readiness probe shows only this command's output. A problem does not make the node unready, because a restart or an
+ * upgrade may be its remedy. */
+static void name_problems(struct cli *cli)
+{
+    struct cli_value *health = NULL;
+
+    /* A failed call has ended the connection. */
+    if (cli->remora == NULL && remora_connect(cli_text(cli, "socket"), 0, &cli->remora, NULL) != 0)
+        return;
+
+    remora_on_progress(cli->remora, NULL, NULL);
+    remora_set_timeout(cli->remora, PROBLEMS_MS);
+    (void)cli_call_bare(cli->remora, "node.health", FIELDS(field_bool("local", true)), -1, &health);
+
+    CLI_EACH (problem, health, "problems")
+        cli_warn("%s; %s", cli_value_label(problem, "text"), cli_value_label(problem, "remedy"));
+    cli_value_destroy(&health);
+}
+
 int cli_verb_wait(struct cli *cli)
 {
     struct wait wait = begin_wait(cli);
     int code = wait_for(&wait, look);
+    if (code == CLI_UNAVAILABLE)
+        name_problems(cli);
     if (code == 0 && cli->json)
         cli_print_answer(cli, wait.result);
     cli_value_destroy(&wait.result);

@@ -354,8 +354,8 @@ static void draw_head(const struct layout *layout, const struct model *model, st
         screen_put(screen, 0, screen->columns - 8, 8, SCREEN_LEFT, SCREEN_PLAIN, time + 11);
     if (layout->notice[0] != '\0')
         snprintf(text, sizeof text, "%s", layout->notice);
-    else if (model->waiting[0] != '\0')
-        snprintf(text, sizeof text, "%s", model->waiting);
+    else if (model->problem[0] != '\0')
+        snprintf(text, sizeof text, "%s", model->problem);
     else if (still > 0)
         snprintf(text, sizeof text, "%zu %s stalled; `remora cluster transfers` says what to do", still,
                  replica_plural(still, "transfer is", "transfers are"));
@@ -364,8 +364,9 @@ static void draw_head(const struct layout *layout, const struct model *model, st
                  replica_plural(silent, "node has", "nodes have"));
     else
         return;
-    screen_put(screen, 1, 0, screen->columns, SCREEN_LEFT,
-               silent > 0 && still == 0 && layout->notice[0] == '\0' ? SCREEN_FAINT : SCREEN_ALARM, text);
+
+    const bool is_alarm = layout->notice[0] != '\0' || model->problem[0] != '\0' || still > 0;
+    screen_put(screen, 1, 0, screen->columns, SCREEN_LEFT, is_alarm ? SCREEN_ALARM : SCREEN_FAINT, text);
 }
 
 /* A notice in the same row overwrites it. */

@@ -123,12 +123,27 @@ int model_read_status(struct model *model, const struct cli_value *result)
     CLI_EACH (volume, result, "volumes")
         read_volume(volume, &model->volumes[model->volumes_n++]);
     model->more_volumes = cli_value_bool(result, "more");
-    snprintf(model->waiting, sizeof model->waiting, "%s", cli_value_text(result, "waiting"));
 
     const struct cli_value *prefetch = cli_value_get(result, "prefetch");
     model->prefetched_bytes = cli_value_number(prefetch, "bytes");
     model->unread_bytes = cli_value_number(prefetch, "unread_bytes");
     return 0;
+}
+
+void model_read_health(struct model *model, const struct cli_value *result)
+{
+    const struct cli_value *worst = cli_value_first(result, "problems");
+    const size_t n = cli_value_count(result, "problems");
+    char position[48] = "";
+
+    if (worst == NULL)
+        return;
+
+    /* The screen cuts the line, so the number comes first. */
+    if (n > 1)
+        snprintf(position, sizeof position, "1 of %zu problems: ", n);
+    snprintf(model->problem, sizeof model->problem, "%s%s; %s", position, cli_value_label(worst, "text"),
+             cli_value_label(worst, "remedy"));
 }
 
 void model_close(struct model *model)

@@ -1,4 +1,5 @@
-/* model: what a node's answers to cluster.status and cluster.transfers hold, as `cluster transfers` and `top` show it. */
+/* model: what a node's answers to cluster.status, cluster.transfers and node.health hold, as `cluster transfers` and `top`
+ * show it. */
 #ifndef CLI_OVERVIEW_MODEL_H
 #define CLI_OVERVIEW_MODEL_H
 
@@ -46,12 +47,13 @@ struct model {
     uint64_t sampled;
     uint64_t prefetched_bytes, unread_bytes; /* of the node that was asked */
     bool more_transfers, more_volumes;
-    char waiting[CLI_MESSAGE_MAX]; /* for what the node's cluster waits; "": it is ready */
+    char problem[CLI_MESSAGE_MAX]; /* the node's worst, with its remedy; "": it has none */
 };
 
 /* Each adds to what is there; model is {0} at first. Errors: NOMEM. */
 int model_read_transfers(struct model *model, const struct cli_value *result);
 int model_read_status(struct model *model, const struct cli_value *result);
+void model_read_health(struct model *model, const struct cli_value *result);
 void model_close(struct model *model);
 
 /* For people: why a transfer stands still, and what to do. "": what a newer node means is not known here. */

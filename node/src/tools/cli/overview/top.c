@@ -282,7 +282,7 @@ static int reconnect(struct top *top)
 }
 
 struct answers {
-    struct cli_value *status, *transfers;
+    struct cli_value *status, *transfers, *health;
 };
 
 static int ask_all(struct top *top, struct answers *ret_answers)
@@ -296,13 +296,19 @@ static int ask_all(struct top *top, struct answers *ret_answers)
     error = ask(top, "cluster.status", &ret_answers->status);
     if (error == 0)
         error = ask(top, "cluster.transfers", &ret_answers->transfers);
-    return error;
+    if (error != 0)
+        return error;
+
+    /* A node of release 0.7 lacks the method. */
+    error = ask(top, "node.health", &ret_answers->health);
+    return error == REPLICA_E_INVALID ? 0 : error;
 }
 
 static void close_answers(struct answers *answers)
 {
     cli_value_destroy(&answers->status);
     cli_value_destroy(&answers->transfers);
+    cli_value_destroy(&answers->health);
 }
 
 /* What is shown stays as it was if the node does not answer. */
@@ -316,6 +322,7 @@ static int look(struct top *top)
         error = model_read_status(&model, answers.status);
     if (error == 0)
         error = model_read_transfers(&model, answers.transfers);
+    model_read_health(&model, answers.health);
     close_answers(&answers);
     if (error != 0) {
         model_close(&model);
@@ -394,8 +401,9 @@ static int print_json(struct top *top)
             close_answers(&answers);
             return fail(top, error);
         }
-        const struct field *state = FIELDS(cli_value_field("status", answers.status),
-                                           cli_value_field("transfers", answers.transfers));
+        const struct field *state =
+            FIELDS(cli_value_field("status", answers.status), cli_value_field("transfers", answers.transfers),
+                   cli_value_field("health", answers.health));
         cli_print_json(top->cli, FIELDS(field_int("time_ms", clock_ms(CLOCK_REALTIME)),
                                         error == 0 ? field_group(state) : field_text("error", top->notice)));
         if (error != 0)

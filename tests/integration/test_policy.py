@@ -112,6 +112,16 @@ class Policy(unittest.TestCase):
         self.assertNotIn("secret", names)
         self.assertNotIn("secret", self.cli("cluster", "status").stdout.decode())
 
+    @unittest.skipUnless(FUSE, "needs /dev/fuse")
+    def test_the_mount_of_another_volume_is_in_no_list(self):
+        with mounted(self.node, "secret", "--commit", "manual", name="place") as top, self.connect_as_stranger() as api:
+            with open(f"{top}/uncommitted", "wb") as file:
+                file.write(b"1")
+
+            for method in "view.list", "mount.list", "volume.pins", "node.conflicts", "cluster.status":
+                self.assertNotIn("secret", repr(api.call(method)), method)
+            self.node.cli("commit", top)
+
     def test_nothing_else(self):
         for arguments in (("cat", "secret", "/file"), ("ls", "secret"), ("log", "secret"), ("volume", "info", "secret"),
                           ("cat", "nowhere", "/file"), ("put", "weights", "-", "/new"), ("rm", "weights", "/file"),

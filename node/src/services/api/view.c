@@ -127,6 +127,17 @@ static void pack_view(struct api_pack *out, const struct gossip_control *control
     api_pack_bool(out, "pending", info->commit != REPLICA_COMMIT_NONE);
 }
 
+/* The view of a mount belongs to all users of its volume. Its row has paths and sizes, which others must not see. */
+static bool may_list(struct api_call *call, const struct replica_view *view)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(gossip_peer_control(api_peer(call)), &replica_view_info(view)->options.volume);
+
+    if (!api_view_owner_allows(call, view))
+        return false;
+    return api_is_own(call) || (volume != NULL && api_may(call, volume->name, NODE_RIGHT_READ));
+}
+
 static void list_views(struct api_call *call)
 {
     const struct replica_view_options *rescue = api_rescue_find(call);
@@ -148,7 +159,7 @@ static void list_views(struct api_call *call)
         const struct replica_view_options *under;
         if ((volume != NULL && !replica_id_equal(&volume->id, &info->options.volume)) ||
             (version.kind != REPLICA_VIEW_LATEST && strcmp(version.text, info->options.version.text) != 0) ||
-            !api_view_owner_allows(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
+            !may_list(call, view) || replica_id_compare(&info->options.id, &after) <= 0)
             continue;
         if ((info->options.flags & REPLICA_VIEW_FIXED) != 0 &&
             info->options.version.kind != REPLICA_VIEW_LATEST)

@@ -18,6 +18,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#define ALLOW_CAVEAT                                                                                         \
+    "A rule opens all files whatever their modes, so name the volumes instead of *, and repeat any earlier " \
+    "rules"
+
 #define RETRY_MS 20 /* between tries: a node starts within a few of these */
 
 static int say(char **ret_message, int code, const char *format, ...) __attribute__((format(printf, 3, 4)));
@@ -93,7 +97,7 @@ static int explain(int error, const char *path, int wait_ms, char **ret_message)
     if (socket_path_is_shared(path) && (error == EACCES || error == EPERM))
         return say(ret_message, REPLICA_E_DENIED,
                    "this user may not use the socket %s of this machine's node; root admits the user with "
-                   "`sudo remora up %s--allow 'uid:%u=*'`",
+                   "`sudo remora up %s--allow 'uid:%u=*'`. " ALLOW_CAVEAT,
                    path, is_configured_by_hand(path) ? "--system " : "", (unsigned)geteuid());
 
     switch (error) {
@@ -116,7 +120,8 @@ static int explain(int error, const char *path, int wait_ms, char **ret_message)
     case EPERM:
         return say(ret_message, REPLICA_E_DENIED,
                    "this user may not use the socket %s: run as the node's user, or ask that user to "
-                   "add `--allow 'uid:%u=*'` to `remora up`; the service also admits the group remora",
+                   "add `--allow 'uid:%u=*'` to `remora up`; the service also admits the group "
+                   "remora. " ALLOW_CAVEAT,
                    path, (unsigned)geteuid());
     default:
         return say(ret_message, REPLICA_E_UNAVAILABLE, "cannot connect to the node at %s: %s", path,

@@ -92,6 +92,7 @@ def _dial(path: str) -> socket.socket:
 def _explain(path: str, number: int | None, reason: str | None) -> Unavailable:
     if number == errno.EACCES and path != _SYSTEM_SOCKET:
         advice = f"run as the node's user, or ask that user to add `--allow 'uid:{os.geteuid()}=*'` to `remora up`"
+        advice += ". A rule opens all files whatever their modes, so name the volumes instead of *, and repeat any earlier rules"
     elif os.geteuid() == 0 or path != _SYSTEM_SOCKET:
         advice = "start one with `remora up` or remora.up(), or name its socket in REMORA_SOCKET"
     else:

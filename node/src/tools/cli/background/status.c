@@ -200,7 +200,8 @@ static int show_status(struct cli *cli, const struct background_state *state)
     if (cli->remora == NULL)
         background_beneath_warn(&state->remembered);
     if (cli->remora == NULL && background_founding_explain_absence(state, socket, &objection))
-        return background_founding_fail(cli_fail(CLI_UNAVAILABLE, "no node is running"), &objection);
+        return background_founding_fail(cli_fail(CLI_UNAVAILABLE, "no node of this user is running"),
+                                        &objection);
     if (cli->remora == NULL)
         return explain_absence(socket, background, log.text);
 

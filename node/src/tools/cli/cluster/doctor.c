@@ -265,7 +265,7 @@ static void advise_on_absence(const struct background_state *state, const char *
 
     /* The library's text advises a bare `up`. */
     free(absence->why);
-    absence->why = strdup("it is not running");
+    absence->why = strdup("no node of this user is running");
 }
 
 static int print_local_checks(struct cli *cli, const struct background_state *state, struct absence *absence)

@@ -216,6 +216,23 @@ class Conflicts(TwoMounts):
         self.second.cli("commit", self.b)
         self.assertEqual(rows(f"{self.published()}/d/study.db"), ["zero", "one", "two"])
 
+    def test_a_name_that_came_and_went_hides_no_file_after_a_reload(self):
+        self.begin(lambda top: None)
+        for name in "before", "across":
+            write(f"{self.b}/{name}", b"ours")
+            write(f"{self.a}/{name}", b"theirs")
+        os.remove(f"{self.b}/before")
+        self.commit(self.first)
+
+        self.second.cli("reload", self.b)
+        self.assertEqual([read(f"{self.b}/{name}") for name in ("before", "across")], [b"theirs", b"ours"])
+
+        # The kernel remembers that the name is missing, and this reload brings no commit.
+        os.remove(f"{self.b}/across")
+        self.assertEqual((os.path.exists(f"{self.b}/across"), os.listdir(self.b)), (False, ["before"]))
+        self.second.cli("reload", self.b)
+        self.assertEqual((read(f"{self.b}/across"), sorted(os.listdir(self.b))), (b"theirs", ["across", "before"]))
+
     def test_a_reader_publishes_nothing_and_spares_the_writers_journal(self):
         def create(top):
             with contextlib.closing(sqlite3.connect(f"{top}/study.db")) as database:

@@ -210,9 +210,11 @@ static int load(struct replica_views *views)
             rv = view_diverged_load(views->items[i]);
         if (rv == 0)
             rv = view_copies_load(views->items[i]);
-        if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE)
+        if (views->items[i]->info.dirty > 0 || views->items[i]->info.commit != REPLICA_COMMIT_NONE) {
             view_generation_set_last(views->items[i], VIEW_UNKNOWN_BASIS,
                                      views->items[i]->generations.newest);
+            view_void_note(views->items[i]);
+        }
         if (views->items[i]->parts_low == PARTS_UNKNOWN) /* what is dirty may build on any own commit */
             views->items[i]->parts_low = views->items[i]->own_n > 0 && views->items[i]->info.dirty > 0
                                              ? views->items[i]->own[0].low
@@ -233,6 +235,7 @@ static void free_view(struct replica_view *view)
     view_previous_forget_moves(view);
     view_unseen_close(view);
     view_link_counts_close(&view->link_counts);
+    replica_buffer_close(&view->voids.position);
     free(view->bases.items);
     free(view->move);
     free(view->scan);
@@ -454,6 +457,7 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
     if (view_own_cover(view->own, &view->own_n, &floor, covers, context)) {
         view_generation_set_floor(view, floor);
         view->sweeping = true;
+        view_void_begin_search(view);
     }
     if (view->move != NULL && view->info.options.snapshot != snapshot)
         view->move->stale = true; /* what came into directories that were passed already moves, too */
@@ -461,6 +465,7 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
         view_shown_leave_snapshot(view);
         /* A mark after a restart would take the new snapshot for the writer's. */
         replica_view_leftover_save(view, log);
+        view_void_begin_search(view);
     }
     view->info.options.snapshot = snapshot;
     view->info.options.vector = *vector;
@@ -472,6 +477,8 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
     view->sweeping = left || view_graft_record_floor(view) < view->generations.floor;
     view_refresh_own(view);
     view_save(view, log);
+    if (rv == 0)
+        rv = view_void_uncover(view, max, log);
     if (rv == 0 && view->own_n == 0 && view->info.dirty == 0 && view->info.commit == REPLICA_COMMIT_NONE)
         rv = view_diverged_forget(view, max, log); /* The view shows nothing but its snapshot. */
     return rv != 0 ? rv : left ? REPLICA_E_AGAIN : 0;

@@ -179,6 +179,10 @@ struct replica_view {
         uint64_t writes;     /* of notes, since they were last deleted or the view was loaded */
         uint64_t last_touch; /* a hash of the last note, if that was for a change of names; else 0 */
     } times;
+    struct view_voids {                 /* view_void.c */
+        bool is_searching;              /* A reload has yet to look at some records. */
+        struct replica_buffer position; /* the key of the next one */
+    } voids;
     struct view_bases bases;
     struct view_limit limit;
     struct view_link_counts link_counts; /* A view of the past does not use them. */
@@ -676,6 +680,12 @@ int view_partial_follow_tag(struct replica_view *view, uint64_t snapshot, struct
 /* view_snapshot.c. A blind graft may remove or replace versions that the view has never shown. */
 bool view_snapshot_is_blind(const struct replica_view *view, const struct view_graft *graft);
 void view_snapshot_reloaded(struct replica_view *view);
+
+/* view_void.c. A reload searches for records that hide a path of the snapshot although they change nothing, and deletes them. */
+void view_void_note(struct replica_view *view);         /* There may be a tombstone without a base. */
+void view_void_begin_search(struct replica_view *view); /* What lies beneath the records has changed. */
+/* Looks at `max` records: AGAIN until 0. Errors: CORRUPT, IO, NOMEM. */
+int view_void_uncover(struct replica_view *view, size_t max, struct replica_kv_batch *log);
 
 /* view_lost.c: whether the record names an uncommitted content that this store lacks. */
 bool view_lost_has_no_content(const struct replica_view *view, uint64_t generation,

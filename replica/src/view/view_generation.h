@@ -19,6 +19,7 @@ enum view_property {
     VIEW_SET_ASIDE, /* They were there when the view last set files aside (view_aside.c). */
     VIEW_EDITED,    /* The last of them was written at the current snapshot (replica/view_shown.h). */
     VIEW_UNKNOWN_BASIS, /* The snapshot at which they were written is not among view->bases. */
+    VIEW_VOIDED,        /* One of them may remove a name that no commit has published (view_void.c). */
     VIEW_PROPERTIES
 };
 

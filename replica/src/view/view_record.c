@@ -641,6 +641,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (change->name->target == REPLICA_TARGET_PATH)
         view_limit_note(view, change->name->path, !change->tombstone - existed,
                         generation != view->generations.stage);
+    if (record.tombstone && replica_stamp_is_zero(&record.base))
+        view_void_note(view);
     count_links(view, &unlinked, &record);
     *ret_size = write_record(view, &overlay, &record, log);
 

@@ -182,6 +182,14 @@ static void publish_tree(struct writer *writer, struct tree *published)
         writer->now = writer->snapshot;
 }
 
+/* Nor does it hide the other writer's file after a reload. */
+static void uncover(struct writer *writer, const struct tree *snapshot)
+{
+    for (size_t i = 0; i < NAMES; i++)
+        if (!writer->lived[i] && !exists(&writer->now, i) && exists(snapshot, i))
+            writer->named[i] = false;
+}
+
 static void compare(const struct writer *writer)
 {
     for (size_t i = 0; i < NAMES; i++) {
@@ -220,6 +228,7 @@ static void two_writers_lose_no_name(void **state)
                 reload(fixture, writer->view);
                 writer->snapshot = tree;
                 writer->committed = false;
+                uncover(writer, &tree);
                 lay_over(writer, &tree);
                 writer->now = tree;
             } else {

@@ -102,21 +102,57 @@ class RefusedSaves(remora.AloneTest):
                 self.assert_refused(self.run_job(job))
                 self.assertEqual(self.files(), ["ck1"])
 
+    def run_in_full_volume(self, job: str, options: str = "", checkpoint: str = "ck1") -> subprocess.CompletedProcess[bytes]:
+        self.create(checkpoint)
+        self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+        return self.run_job(job, options)
+
     def test_a_full_volume_refuses_even_the_name(self) -> None:
-        def run_in_full_volume(job: str) -> subprocess.CompletedProcess[bytes]:
-            self.create()
-            self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
-            return self.run_job(job)
-
-        for job in "cp ../new ck2; rm ck1", "mkdir ck2; cp ../new ck2/model; rm ck1":
+        jobs = {"cp ../new ck2; rm ck1": "ck1",
+                "mkdir ck2; cp ../new ck2/model; rm ck1": "ck1",
+                "ln ck1 ck2; rm ck1": "ck1",
+                "cp ../new ck2; chmod 600 ck1; rm ck1": "ck1",
+                "cp ../new ck2; rm ck1; echo 2 >step": "ck1",
+                "cp ../new ck2; touch step; rm ck1; touch step": "ck1",
+                "mv ck1 old; cp ../new ck2; rm old": "old",
+                "cp ../new ck2; mv ck1 old; rm old": "old",
+                "cp ../new ck2; mv ck1 old; cp ../new ck2; rm old": "old"}
+        for job, kept in jobs.items():
             with self.subTest(job):
-                done = run_in_full_volume(job)
-                self.assertEqual((done.returncode, self.files()), (1, ["ck1"]), done.stderr)
+                done = self.run_in_full_volume(job)
+                self.assertEqual((done.returncode, self.files()), (1, [kept]), done.stderr)
                 self.assertIn(b"a write to ck2 was refused, because the volume is at its quota", done.stderr)
+                self.assert_has(kept, OLD)
 
-        for job, files in ("cp ../new ck2; rm ck1; cp ../new ck3", ["ck3"]), ("touch cache; true", ["ck1"]), ("rm ck1", []):
+    def test_a_job_goes_on_in_a_full_volume(self) -> None:
+        jobs = {"cp ../new ck2; rm ck1; cp ../new ck3": ["ck3"],
+                "echo >ck2; rm ck1; echo >ck2": ["ck2"],
+                "echo >ck2; rm ck1; echo >tmp; mv tmp ck2": ["ck2"],
+                "touch cache; true": ["ck1"],
+                "rm ck1": []}
+        for job, files in jobs.items():
             with self.subTest(job):
-                self.assertEqual((run_in_full_volume(job).returncode, self.files()), (0, files))
+                done = self.run_in_full_volume(job)
+                self.assertEqual((done.returncode, self.files()), (0, files), done.stderr)
+
+    def test_a_full_volume_keeps_a_renamed_directory(self) -> None:
+        for files_n in 0, 2100:  # A large directory moves by one record.
+            with self.subTest(files_n=files_n):
+                self.create("ck1/model")
+                self.node.cli("volume", "set", self.volume, "--quota", "100M")
+                self.assertEqual(self.run_job(f"cd ck1; seq {files_n} | xargs -r touch").returncode, 0)
+                self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+
+                done = self.run_job("mkdir ck2; mv ck1 old; rm -r old")
+                self.assertEqual((done.returncode, self.files()), (1, ["old"]), done.stderr)
+                self.assert_has("old/model", OLD)
+                self.assertEqual(len(self.node.cli("ls", self.volume, "old").stdout.split()), 1 + files_n)
+
+    def test_a_run_that_commits_on_success_fails_too(self) -> None:
+        """Until its commit, only the job's own files count."""
+        done = self.run_in_full_volume("cp ../new ck2; cp ../new ck3; rm ck1 ck2", ":commit=success")
+        self.assertEqual((done.returncode, self.files()), (1, ["ck1"]), done.stderr)
+        self.assertIn(b"a write to ck3 was refused", done.stderr)
 
     def test_a_full_mount_keeps_the_last_checkpoint_to_its_end(self) -> None:
         for restarts in False, True:
@@ -191,14 +227,24 @@ class RefusedSaves(remora.AloneTest):
             self.shell("rm ck2")
             wait_for("the removal is committed", lambda: self.files() == [])
 
-            # After a refusal that leaves no file, any new name ends the wait.
+            # After a refusal that leaves no file, creating that name ends the wait.
             self.shell("cp ../new ck3")
             self.tick()
             self.node.cli("volume", "set", self.volume, "--quota", "1M")
             self.shell("! cp ../new ck4 && rm ck3")
             self.assertIn(REASON, self.node.cli("status", check=None).stdout)
-            self.tick()
-            wait_for("the removal is committed", lambda: self.files() == [])
+            self.shell("touch ck4")
+            wait_for("the removal is committed", lambda: self.files() == ["ck4"])
+
+    def test_a_refused_name_is_forgotten_once_there_is_space(self) -> None:
+        self.create()
+        self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+        with self.mount():
+            self.shell("! touch cache")
+            self.node.cli("volume", "set", self.volume, "--quota", "3M")
+            wait_for("a name fits", lambda: subprocess.run(["touch", f"{self.top}/notes"], capture_output=True, check=False).returncode == 0)
+            self.shell("rm ck1")
+            wait_for("the removal is committed", lambda: self.files() == ["notes"])
 
 
 if __name__ == "__main__":

@@ -5,11 +5,13 @@
  * limit, and finished changes pass them. The wait ends in one of these ways:
  *
  *   - The file is saved again or removed, or a commit is explicit. The removals are committed.
- *   - The view's other changes need the space. The removals are committed with them.
+ *   - Later saves *replace* the removed files, and need their space. The removals are committed with them. They replace them if they
+ *     are half as large as the largest one. Smaller changes that need the space are refused by the voters, and kept.
  *   - The file is set aside. The removals are undone.
  *
  * A volume may be too full even to create the file, or its directory. Removals then wait for that *refused name* in the same
- * way. Nothing is there to save again or to remove, so any new name ends the wait, and the end of the mount undoes them.
+ * way, until it is created or they are replaced. The end of the mount undoes them. The name is forgotten if another one fits while no
+ * removal waits.
  *
  * Without a quota, it is a disk that is full, and only a committed removal can free that.
  *

@@ -78,6 +78,11 @@ struct counting {
     bool withholds;   /* The trailing removals and the unfinished files count as what lies beneath them. */
     uint64_t pending; /* the first generation that the replica has not applied */
     int64_t usage;
+
+    /* If it withholds: */
+    uint64_t largest_removed; /* the usage of the largest file whose removal is trailing */
+    uint64_t generation;      /* of the last record */
+    int64_t later_growth; /* from the generation of the first such removal on, except at the removed paths */
 };
 
 static uint64_t usage_of(const struct replica_view *view, const struct replica_target_name *name,
@@ -179,6 +184,37 @@ static int count_record(const struct replica_target_name *name, uint64_t generat
     return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged or withheld, so it changes nothing. */
 }
 
+/* Counts the record, and weighs it against the trailing removals. */
+static int weigh_record(const struct replica_target_name *name, uint64_t generation, void *context)
+{
+    struct counting *counting = context;
+    const int64_t before = counting->usage;
+    struct view_record record = {0};
+    uint64_t applied = 0;
+
+    /* A refusal begins a generation, so the saves that came before it do not count. */
+    if (counting->largest_removed == 0 && generation != counting->generation)
+        counting->later_growth = 0;
+    counting->generation = generation;
+
+    int rv = count_record(name, generation, counting);
+    const int64_t growth = counting->usage - before;
+    if (rv == 0)
+        rv = view_record_find(counting->view, name, &record);
+
+    if (rv == 0 && record.generation == generation && view_removals_is_trailing(counting->view, &record)) {
+        rv = count_applied(counting, name, &applied);
+        const int64_t removed = (int64_t)applied + growth;
+        if (removed > (int64_t)counting->largest_removed)
+            counting->largest_removed = (uint64_t)removed;
+    } else {
+        counting->later_growth += growth;
+    }
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Whether the pending grafts leave the usage as it is. A rename is a graft that moves, and one that removes its source. */
 static bool are_grafts_renames(const struct replica_view *view, uint64_t pending)
 {
@@ -205,8 +241,8 @@ static bool are_grafts_renames(const struct replica_view *view, uint64_t pending
 
 enum counted { COUNT_OWN_FILES, COUNT_ALL_CHANGES, COUNT_FINISHED_CHANGES };
 
-static int count_usage(struct replica_view *view, const struct replica_volume *volume, enum counted counted,
-                       uint64_t *ret_usage)
+static int count_changes(struct replica_view *view, const struct replica_volume *volume, enum counted counted,
+                         struct counting *ret_counting)
 {
     const uint64_t pending = view_limit_first_pending(view, volume);
     struct counting counting = {
@@ -219,9 +255,26 @@ static int count_usage(struct replica_view *view, const struct replica_volume *v
     if (counting.has_base)
         counting.usage = (int64_t)replica_quota_usage(volume);
 
-    const int rv = view_index_each(view, pending, view->generations.newest, count_record, &counting);
-    if (rv == 0) /* The usage of uncounted totals may be too low, so removals can exceed it. */
-        *ret_usage = counting.usage > 0 ? (uint64_t)counting.usage : 0;
+    const view_index_visit_fn visit = counting.withholds ? weigh_record : count_record;
+    const int rv = view_index_each(view, pending, view->generations.newest, visit, &counting);
+    if (rv != 0)
+        return rv;
+
+    /* The usage of uncounted totals may be too low, so removals can exceed it. */
+    if (counting.usage < 0)
+        counting.usage = 0;
+    *ret_counting = counting;
+    return 0;
+}
+
+static int count_usage(struct replica_view *view, const struct replica_volume *volume, enum counted counted,
+                       uint64_t *ret_usage)
+{
+    struct counting counting;
+
+    const int rv = count_changes(view, volume, counted, &counting);
+    if (rv == 0)
+        *ret_usage = (uint64_t)counting.usage;
     return rv;
 }
 
@@ -239,16 +292,21 @@ int replica_view_quota_count(struct replica_view *view, uint64_t *ret_usage)
     return count_usage(view, volume, COUNT_ALL_CHANGES, ret_usage);
 }
 
-bool view_quota_needs_removals(struct replica_view *view)
+struct view_quota_removals view_quota_weigh_removals(struct replica_view *view)
 {
-    uint64_t quota, usage;
-    const struct replica_volume *volume = find_quota(view, &quota);
-    if (volume == NULL || view->views->quota_hook == NULL)
-        return false;
+    struct counting counting;
+    uint64_t quota;
 
     /* After an error, the voters decide, and their refusal destroys nothing. */
-    const int rv = count_usage(view, volume, COUNT_FINISHED_CHANGES, &usage);
-    return rv == 0 && usage > replica_max(quota, replica_quota_usage(volume));
+    const struct replica_volume *volume = find_quota(view, &quota);
+    if (volume == NULL || view->views->quota_hook == NULL ||
+        count_changes(view, volume, COUNT_FINISHED_CHANGES, &counting) != 0)
+        return (struct view_quota_removals){0};
+
+    /* Successive checkpoints differ little in size, and the notes that a job writes beside them are far smaller. */
+    return (struct view_quota_removals){
+        .are_needed = (uint64_t)counting.usage > replica_max(quota, replica_quota_usage(volume)),
+        .are_replaced = 2 * counting.later_growth >= (int64_t)counting.largest_removed};
 }
 
 int replica_view_quota_foresee(struct replica_view *view, uint64_t growth)

@@ -643,6 +643,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
                         generation != view->generations.stage);
     if (record.tombstone && replica_stamp_is_zero(&record.base))
         view_void_note(view);
+    if (change->name->target == REPLICA_TARGET_PATH && !existed && !record.tombstone)
+        view_refused_note_creation(view, change->name->path, log);
     count_links(view, &unlinked, &record);
     *ret_size = write_record(view, &overlay, &record, log);
 

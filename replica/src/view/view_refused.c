@@ -2,6 +2,7 @@
 #include "replica/view_refused.h"
 
 #include "replica/error.h"
+#include "replica/view_shared.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
@@ -17,8 +18,7 @@ struct refusals {
     uint8_t drafts[REFUSALS_MAX][DRAFT_SIZE]; /* the oldest first; some may have been saved again since */
     size_t drafts_n;
     struct replica_path_set moved; /* the former paths of those that were set aside */
-    char name[REPLICA_PATH_MAX];   /* the first refused name */
-    size_t name_size;              /* 0: there is none. */
+    struct replica_path_set names; /* the first refused names that have not been created since */
 };
 
 struct refusals_key {
@@ -26,10 +26,15 @@ struct refusals_key {
 };
 
 struct stored_refusals {
-    const uint8_t *drafts, *moved;
-    size_t drafts_size, moved_size;
-    struct replica_path name;
+    const uint8_t *drafts, *moved, *names;
+    size_t drafts_size, moved_size, names_size;
 };
+
+static void close_refusals(struct refusals *refusals)
+{
+    replica_path_set_close(&refusals->moved);
+    replica_path_set_close(&refusals->names);
+}
 
 static struct refusals_key refusals_key_of(const struct replica_view *view)
 {
@@ -44,8 +49,9 @@ static void code_refusals(struct replica_codec *c, struct stored_refusals *store
     replica_codec_begin(c);
     replica_codec_bin(c, &stored->drafts, &stored->drafts_size, (size_t)REFUSALS_MAX * DRAFT_SIZE);
     replica_codec_bin(c, &stored->moved, &stored->moved_size, (size_t)REFUSALS_MAX * 2 * REPLICA_PATH_MAX);
-    if (replica_codec_has_more(c, stored->name.size > 0))
-        replica_codec_str(c, &stored->name.text, &stored->name.size, REPLICA_PATH_MAX);
+    if (replica_codec_has_more(c, stored->names_size > 0))
+        replica_codec_bin(c, &stored->names, &stored->names_size,
+                          (size_t)REFUSALS_MAX * 2 * REPLICA_PATH_MAX);
     replica_codec_end(c);
 }
 
@@ -56,6 +62,8 @@ static int decode_refusals(const struct replica_buffer *value, struct refusals *
     int rv = REPLICA_RECORD_DECODE(value->data, value->size, code_refusals, &stored);
     if (rv == 0)
         rv = replica_path_set_read(stored.moved, stored.moved_size, &refusals->moved);
+    if (rv == 0)
+        rv = replica_path_set_read(stored.names, stored.names_size, &refusals->names);
     if (rv == REPLICA_E_NOMEM)
         return rv;
     if (rv != 0 || stored.drafts_size % DRAFT_SIZE != 0)
@@ -64,14 +72,10 @@ static int decode_refusals(const struct replica_buffer *value, struct refusals *
     refusals->drafts_n = stored.drafts_size / DRAFT_SIZE;
     if (refusals->drafts_n > 0)
         memcpy(refusals->drafts, stored.drafts, stored.drafts_size);
-
-    refusals->name_size = stored.name.size;
-    if (stored.name.size > 0)
-        memcpy(refusals->name, stored.name.text, stored.name.size);
     return 0;
 }
 
-/* `refusals` starts zeroed, and the caller closes its paths in any case. */
+/* `refusals` starts zeroed, and the caller closes it in any case. */
 static int read_refusals(const struct replica_view *view, struct refusals *refusals)
 {
     const struct refusals_key key = refusals_key_of(view);
@@ -89,21 +93,24 @@ static void store_refusals(const struct replica_view *view, const struct refusal
                            struct replica_kv_batch *log)
 {
     const struct refusals_key key = refusals_key_of(view);
-    struct replica_buffer moved = {0};
+    struct replica_buffer moved = {0}, names = {0};
     assert(refusals->drafts_n <= REFUSALS_MAX);
 
     replica_path_set_pack(&moved, &refusals->moved);
+    replica_path_set_pack(&names, &refusals->names);
     struct stored_refusals stored = {.drafts = (const uint8_t *)refusals->drafts,
                                      .drafts_size = refusals->drafts_n * DRAFT_SIZE,
                                      .moved = moved.data,
                                      .moved_size = moved.size,
-                                     .name = {refusals->name, refusals->name_size}};
-    if (moved.failed)
+                                     .names = names.data,
+                                     .names_size = names.size};
+    if (moved.failed || names.failed)
         log->failed = true;
     else
         REPLICA_RECORD_PUT(log, &key, sizeof key, code_refusals, &stored);
 
     replica_buffer_close(&moved);
+    replica_buffer_close(&names);
 }
 
 void view_refused_forget(const struct replica_view *view, struct replica_kv_batch *log)
@@ -158,12 +165,12 @@ int replica_view_refused_note(struct replica_view *view, struct replica_path pat
         store_refusals(view, &refusals, log);
 
         /* The last checkpoint may be uncommitted, and its removal must not overwrite its record. */
-        if (replica_view_unfinished_keeps_finished(view))
+        if (!replica_view_shared_is_enabled(view))
             view_unfinished_begin_generation(view, log);
     }
 
     view_record_close(&record);
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
     return rv;
 }
 
@@ -179,34 +186,71 @@ void view_refused_note_name(struct replica_view *view, struct replica_path path,
 {
     struct refusals refusals = {0};
     assert(path.size > 0);
-    assert(path.size <= REPLICA_PATH_MAX);
 
-    /* Only such a view withholds removals. */
-    if (!replica_view_unfinished_keeps_finished(view))
+    /* It commits each removal at once. */
+    if (replica_view_shared_is_enabled(view))
         return;
 
-    if (read_refusals(view, &refusals) == 0 && refusals.name_size == 0) {
-        memcpy(refusals.name, path.text, path.size);
-        refusals.name_size = path.size;
+    const bool is_read = read_refusals(view, &refusals) == 0;
+    const size_t known_n = refusals.names.n;
+    if (is_read && known_n < REFUSALS_MAX && replica_path_set_add(&refusals.names, path) == 0 &&
+        refusals.names.n > known_n) {
         store_refusals(view, &refusals, log);
 
         /* As for a refused file, the last checkpoint may be uncommitted. */
         view_unfinished_begin_generation(view, log);
     }
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
 }
 
-void view_refused_forget_name(const struct replica_view *view, struct replica_kv_batch *log)
+/* Returns false if there is no memory. */
+static bool copy_other_names(const struct replica_view *view, const struct replica_path_set *names,
+                             struct replica_path full, struct replica_path_set *others)
 {
+    for (size_t i = 0; i < names->n; i++) {
+        const struct replica_path name = replica_path_set_at(names, i);
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_path whole;
+
+        const bool is_same = replica_path_join(view->info.options.sub, name, text, &whole) == 0 &&
+                             replica_bytes_compare(whole.text, whole.size, full.text, full.size) == 0;
+        if (!is_same && replica_path_set_add(others, name) != 0)
+            return false;
+    }
+    return true;
+}
+
+void view_refused_note_creation(const struct replica_view *view, struct replica_path full,
+                                struct replica_kv_batch *log)
+{
+    struct refusals refusals = {0};
+    struct replica_path_set others = {0};
     if (!has_quota(view))
         return;
 
-    struct refusals refusals = {0};
-    if (read_refusals(view, &refusals) == 0 && refusals.name_size > 0) {
-        refusals.name_size = 0;
+    if (read_refusals(view, &refusals) == 0 && copy_other_names(view, &refusals.names, full, &others) &&
+        others.n < refusals.names.n) {
+        replica_path_set_close(&refusals.names);
+        refusals.names = others;
+        others = (struct replica_path_set){0};
         store_refusals(view, &refusals, log);
     }
-    replica_path_set_close(&refusals.moved);
+
+    replica_path_set_close(&others);
+    close_refusals(&refusals);
+}
+
+void view_refused_forget_names(const struct replica_view *view, struct replica_kv_batch *log)
+{
+    struct refusals refusals = {0};
+    if (!has_quota(view))
+        return;
+
+    if (read_refusals(view, &refusals) == 0 && refusals.names.n > 0) {
+        replica_path_set_close(&refusals.names);
+        store_refusals(view, &refusals, log);
+    }
+    close_refusals(&refusals);
 }
 
 int replica_view_refused_list_name(struct replica_view *view, struct replica_path_set *paths)
@@ -216,10 +260,10 @@ int replica_view_refused_list_name(struct replica_view *view, struct replica_pat
         return 0;
 
     int rv = read_refusals(view, &refusals);
-    if (rv == 0 && refusals.name_size > 0)
-        rv = replica_path_set_add(paths, (struct replica_path){refusals.name, refusals.name_size});
+    if (rv == 0 && refusals.names.n > 0 && !view_quota_weigh_removals(view).are_replaced)
+        rv = replica_path_set_add(paths, replica_path_set_at(&refusals.names, 0));
 
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
     return rv;
 }
 
@@ -265,7 +309,7 @@ int replica_view_refused_list(struct replica_view *view, struct replica_path_set
             rv = replica_path_set_add(paths, path);
     }
 
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
     return rv;
 }
 
@@ -289,7 +333,7 @@ int view_refused_note_aside(struct replica_view *view, const struct replica_path
         store_refusals(view, &refusals, log);
 
     replica_path_set_close(&refused);
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
     return rv;
 }
 
@@ -302,8 +346,9 @@ bool view_refused_is_recent(const struct replica_view *view)
         return false;
 
     const int rv = read_refusals(view, &refusals);
-    replica_path_set_close(&refusals.moved);
-    return rv == 0 && (refusals.name_size > 0 || (view->may_have_abandoned && refusals.drafts_n > 0));
+    const bool has_refusal = refusals.names.n > 0 || (view->may_have_abandoned && refusals.drafts_n > 0);
+    close_refusals(&refusals);
+    return rv == 0 && has_refusal;
 }
 
 bool view_refused_holds_removals(struct replica_view *view, const struct replica_path_set *unfinished,
@@ -316,19 +361,23 @@ bool view_refused_holds_removals(struct replica_view *view, const struct replica
         return do_wait;
 
     (void)find_refused(view, &refusals, &refused);
-    if (refusals.name_size > 0)
-        do_wait = true;
     for (size_t i = 0; i < refused.n; i++)
         if (replica_path_set_covers(unfinished, unfinished->n, replica_path_set_at(&refused, i)))
             do_wait = true;
 
-    /* Finished changes may have passed the removals, and have taken their space. */
-    const bool has_refusal = refusals.drafts_n > 0 || refusals.name_size > 0;
-    if (do_wait && has_refusal && view_quota_needs_removals(view))
-        do_wait = false;
+    if (refusals.names.n > 0 || (do_wait && refusals.drafts_n > 0)) {
+        const struct view_quota_removals removals = view_quota_weigh_removals(view);
+
+        /* A note of the step must not cost the last checkpoint, even if the quota then refuses the whole commit. And a save that
+         * fits beside the removed files need not end the wait for another one, which can still be completed. */
+        if (!removals.are_replaced)
+            do_wait = true;
+        else if (removals.are_needed)
+            do_wait = false;
+    }
 
     replica_path_set_close(&refused);
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
     return do_wait;
 }
 
@@ -343,5 +392,5 @@ void view_refused_expire(struct replica_view *view, struct replica_kv_batch *log
     }
 
     replica_path_set_close(&refused);
-    replica_path_set_close(&refusals.moved);
+    close_refusals(&refusals);
 }

@@ -229,11 +229,26 @@ static void note_directory(struct replica_view *view, struct replica_path full, 
         replica_view_removals_release(view, log);
 }
 
+void view_removals_keep_beneath(struct replica_view *view, const struct replica_target_name *name,
+                                struct replica_kv_batch *log)
+{
+    struct view_record record = {0};
+    if (!view_refused_is_recent(view))
+        return;
+
+    /* Each refusal has begun a generation. So a record in the newest one is a later file, unless it renames or changes another. */
+    if (view_record_find(view, name, &record) == 0 && record.generation == view->generations.newest &&
+        !view_unfinished_is_marked(view, &record)) {
+        const bool has_base = record.base_generation != 0 || !replica_stamp_is_zero(&record.base);
+        if (has_base || record.derived || record.trace.from.size > 0)
+            view_unfinished_begin_generation(view, log);
+    }
+    view_record_close(&record);
+}
+
 static bool is_kept_by_refusal(const struct replica_view *view, const struct view_record *record)
 {
-    if (record->derived || record->generation == view->generations.newest)
-        return false;
-    return replica_view_unfinished_keeps_finished(view) && view_refused_is_recent(view);
+    return record->generation < view->generations.newest && view_refused_is_recent(view);
 }
 
 /* Whether other nodes can stay at the instant before the removal. */
@@ -401,7 +416,7 @@ bool view_removals_review(struct replica_view *view, const struct replica_path_s
 
     /* Without removals, a refused name stays, because its program may yet remove the last checkpoint. */
     if (removals->are_trailing)
-        view_refused_forget_name(view, log);
+        view_refused_forget_names(view, log);
 
     removals->since_ms = 0;
     view_removals_end_round(view, log);

@@ -636,7 +636,7 @@ static int undo_for_refused_name(struct replica_view *view, struct replica_kv_ba
     uint64_t undone_n;
 
     const int rv = view_removals_undo(view, &no_files, log, &undone_n);
-    view_refused_forget_name(view, log);
+    view_refused_forget_names(view, log);
     return rv;
 }
 
@@ -686,7 +686,7 @@ static int freeze_reviewed(struct replica_view *view, const struct review *revie
         !replica_commit_is_background(review->cause) && review->cause != REPLICA_COMMIT_SUCCESS;
     if (is_explicit || replica_view_leftover_exists(view)) {
         view_removals_end_round(view, log);
-        view_refused_forget_name(view, log);
+        view_refused_forget_names(view, log);
     }
 
     int rv = list_withheld(view, review, &withheld, log);

@@ -66,15 +66,22 @@ void view_refused_expire(struct replica_view *view, struct replica_kv_batch *log
 /* The quota has refused to create that path, which is relative to the view. */
 void view_refused_note_name(struct replica_view *view, struct replica_path path,
                             struct replica_kv_batch *log);
-/* The program has gone on, or the removals that have waited for that name are committed or undone. */
-void view_refused_forget_name(const struct replica_view *view, struct replica_kv_batch *log);
+/* The view gets that name, whose path is whole. */
+void view_refused_note_creation(const struct replica_view *view, struct replica_path full,
+                                struct replica_kv_batch *log);
+/* The volume has space again, or the removals that have waited for the names are committed or undone. */
+void view_refused_forget_names(const struct replica_view *view, struct replica_kv_batch *log);
 /* Those files are about to be set aside. */
 int view_refused_note_aside(struct replica_view *view, const struct replica_path_set *leaving,
                             struct replica_kv_batch *log);
 void view_refused_forget(const struct replica_view *view, struct replica_kv_batch *log);
 
-/* view_quota.c. Whether the quota would refuse a commit that leaves out the trailing removals and the unfinished files. */
-bool view_quota_needs_removals(struct replica_view *view);
+/* view_quota.c. The trailing removals, compared with the finished changes. After an error of the store, both are false. */
+struct view_quota_removals {
+    bool are_needed;   /* The quota would refuse a commit without them. */
+    bool are_replaced; /* What has been saved since may be the successor of the removed files. */
+};
+struct view_quota_removals view_quota_weigh_removals(struct replica_view *view);
 
 /* view_previous.c. A change must have an unfinished file or a trailing removal as its newest record. */
 
@@ -115,6 +122,9 @@ enum view_removals_event {
 void view_removals_note(struct replica_view *view, enum view_removals_event event,
                         const struct replica_target_name *name, const struct view_record *beneath,
                         struct view_record *record, struct replica_kv_batch *log);
+/* The name is about to be removed. After a refusal, that must not overwrite the record of an older file, which may have to stay. */
+void view_removals_keep_beneath(struct replica_view *view, const struct replica_target_name *name,
+                                struct replica_kv_batch *log);
 /* Releases the trailing removals, even if they wait for a refused file. */
 void view_removals_end_round(struct replica_view *view, struct replica_kv_batch *log);
 bool view_removals_is_trailing(const struct replica_view *view, const struct view_record *record);

@@ -150,6 +150,18 @@ static int admit_entry(struct replica_view *view, const struct replica_entry *en
     return view_quota_admit(view, entry, &replaced->entry);
 }
 
+/* `code` is the answer to a call that creates the path. */
+static void note_admission(struct replica_view *view, struct replica_path path, int code,
+                           struct replica_kv_batch *log)
+{
+    if (code == REPLICA_E_QUOTA)
+        view_refused_note_name(view, path, log);
+
+    /* The name fits without a removal that waits, so the volume is no longer full. */
+    if (code == 0 && !view->removals.are_trailing)
+        view_refused_forget_names(view, log);
+}
+
 typedef int (*put_fn)(struct replica_view *view, struct replica_path full,
                       const struct replica_version *existing, const struct replica_entry *entry, bool kept,
                       struct replica_kv_batch *log);
@@ -189,10 +201,8 @@ static int put(struct replica_view *view, struct replica_path path, const struct
     if (rv == 0 && !kept && path.size > 0 && (is_new || put_records == replace))
         rv = admit_entry(view, entry, is_new ? NULL : &existing);
 
-    if (is_new && rv == REPLICA_E_QUOTA)
-        view_refused_note_name(view, path, log);
-    else if (is_new && rv == 0)
-        view_refused_forget_name(view, log);
+    if (is_new)
+        note_admission(view, path, rv, log);
 
     view->is_writing = view->info.options.flags & REPLICA_VIEW_SHARED && view->tentative.low == 0 &&
                        entry->kind == REPLICA_KIND_FILE &&
@@ -342,23 +352,30 @@ static int check_removal(const struct replica_view *view, struct replica_path pa
     return rv != 0 ? rv : view_full_path(view, path, ret_text, ret_full);
 }
 
-/* Only a view with background commits withholds removals. The name of a linked file must go together with its object. */
+/* A removal waits for a save only among background commits, but for a refused one also at the end of a job. */
+static bool may_withhold_removals(const struct replica_view *view)
+{
+    return replica_view_unfinished_keeps_finished(view) || view_refused_is_recent(view);
+}
+
 static int remove_shown(struct replica_view *view, struct replica_path full,
                         const struct replica_version *shown, struct replica_kv_batch *log)
 {
     const struct replica_entry *directory =
         shown->entry.kind == REPLICA_KIND_DIRECTORY ? &shown->entry : NULL;
-    const uint32_t flags = view->info.options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_SHARED);
     struct replica_target_name name = view_name_of(full);
     char text[REPLICA_PATH_MAX + 1];
 
-    if (flags != REPLICA_VIEW_AUTO || !replica_id_is_zero(&shown->object))
+    /* The name of a linked file must go together with its object. */
+    if (!replica_id_is_zero(&shown->object) || !may_withhold_removals(view))
         return view_write_remove_name(view, full, directory, false, log);
 
     const int rv =
         directory != NULL ? REPLICA_E_NOTFOUND : view_lookup_alias_target(view, full, text, &name.path);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
+
+    view_removals_keep_beneath(view, &name, log);
     return view_record_remove(view, &name, directory, log);
 }
 
@@ -465,6 +482,7 @@ int replica_view_link(struct replica_view *view, struct replica_path from, struc
     }
     if (rv == 0)
         rv = view_quota_admit(view, &link, NULL);
+    note_admission(view, to, rv, log);
     if (rv == 0 && replica_id_is_zero(&version.object)) { /* its first second name */
         name = (struct replica_target_name){.target = REPLICA_TARGET_OBJECT, .object = *object};
         rv = view_record_arrive(view, &name, from_full, &version, log);

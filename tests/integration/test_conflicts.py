@@ -87,6 +87,31 @@ class Conflicts(TwoMounts):
         self.assertEqual({read(f"{top}/{name}") for name in ("linked", "moved", "renamed/file")}, {b"step 100" * 99})
         self.assertEqual(os.stat(f"{top}/chmod").st_mode & 0o777, 0o600)
 
+    def test_a_save_counts_for_the_hard_link_through_which_it_was_opened(self):
+        def link(top):
+            for name in "early", "late":
+                write(f"{top}/{name}", b"step 100")
+                os.link(f"{top}/{name}", f"{top}/{name}-best")
+
+        def save(name):
+            """The kernel has both names, and has looked up the other one last."""
+            os.stat(f"{self.b}/{name}")
+            os.stat(f"{self.b}/{name}-best")
+            write(f"{self.b}/{name}", b"saved")
+
+        self.begin(link)
+        save("early")
+        for name in "early", "late":
+            write(f"{self.a}/tmp", b"replaced")
+            os.rename(f"{self.a}/tmp", f"{self.a}/{name}")
+        self.commit(self.first)
+        save("late")
+        self.commit(self.second)
+
+        top = self.published()
+        self.assertEqual([read(f"{top}/d/{name}") for name in ("early", "late")], [b"replaced", b"saved"])
+        self.assertEqual([read(path) for path in glob.glob(f"{top}/lost+found-*/d/*")], [b"saved"])
+
     def test_a_rename_away_and_back_reverts_no_data(self):
         names = "small", "large", "sub/file"
         old = {name: b"step 100" * (1 if name == "small" else 999) for name in names}

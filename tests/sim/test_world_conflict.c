@@ -428,6 +428,36 @@ static void new_files_and_prompt_saves_need_no_sequencer(void **state)
     end();
 }
 
+#define LINK_MS 100 /* between the writer and each voter. Everything else is much faster. */
+
+/* One round trip prepares the voters, and one has the commit minted. */
+static void a_commit_of_new_files_takes_no_round_trip_for_conflicts(void **state)
+{
+    const struct world_link slow = {.delay = {LINK_MS, LINK_MS}};
+    (void)state;
+
+    for (enum replica_commit_cause cause = 0; cause <= REPLICA_COMMIT_SUCCESS; cause++) {
+        begin("model", "step 50");
+        for (size_t voter = 0; voter < STALE; voter++) {
+            world_link_set(three.world, STALE, voter, &slow);
+            world_link_set(three.world, voter, STALE, &slow);
+        }
+
+        /* The view is behind, and its files are as old as those of a background commit. */
+        save(STALE, "a", "new");
+        save(STALE, "b", "new");
+        save(OTHER, "model", "step 100");
+        commit(OTHER);
+        world_run_for(three.world, 30000);
+
+        const uint64_t began_ms = world_now(three.world);
+        assert_int_equal(world_call_wait(three.world, start_commit(STALE, cause)), 0);
+        assert_int_equal((world_now(three.world) - began_ms) / (2 * LINK_MS), 2 /* round trips */);
+        assert_false(was_conditional(STALE));
+        end();
+    }
+}
+
 /* Attributes, links and renames */
 
 static void attributes_apply_to_the_newer_data(void **state)
@@ -514,6 +544,57 @@ static void a_new_name_has_the_old_version_and_the_old_name_the_new_one(void **s
     }
 }
 
+static int note_other_name(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct change *change = context;
+    return replica_view_intent_note_other_name(view, PATH(change->path), PATH(change->to), log);
+}
+
+static int count_lost(void *context, struct replica_path path, const struct replica_version *version)
+{
+    (void)path;
+    (void)version;
+    ++*(size_t *)context;
+    return 0;
+}
+
+static size_t lost_versions(void)
+{
+    const struct replica_volume *volume = gossip_peer_volume(world_peer(three.world, JUDGE), &three.volume);
+    size_t n = 0;
+
+    assert_int_equal(replica_map_history_lost(replica_volume_map(volume), count_lost, &n), 0);
+    return n;
+}
+
+/* The program has opened "last", but its mount has taken that for "best". */
+static void a_save_through_either_name_conflicts_with_a_file_that_replaces_it(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        const bool is_save_later = i & 1, is_save_committed_later = i & 2;
+        begin("last", "step 50");
+        edit(STALE, link_path, (struct change){.path = "last", .to = "best"});
+        commit(STALE);
+        reload(OTHER);
+        save(OTHER, "tmp", "theirs");
+
+        if (is_save_later)
+            edit(OTHER, rename_by_name, (struct change){.path = "tmp", .to = "last"});
+        save(STALE, "best", "ours");
+        edit(STALE, note_other_name, (struct change){.path = "best", .to = "last"});
+        if (!is_save_later)
+            edit(OTHER, rename_by_name, (struct change){.path = "tmp", .to = "last"});
+        commit(is_save_committed_later ? OTHER : STALE);
+        commit(is_save_committed_later ? STALE : OTHER);
+
+        see("last", is_save_later ? "ours" : "theirs");
+        see("best", "ours");
+        assert_int_equal(copies_of(STALE).n + copies_of(OTHER).n + lost_versions(), 1);
+        end();
+    }
+}
+
 static void a_rename_away_and_back_is_no_save(void **state)
 {
     (void)state;
@@ -559,6 +640,39 @@ static void a_rename_after_a_rename_back_is_no_removal(void **state)
     }
 }
 
+/* A directory's size decides whether it moves by a graft, but so do the free places for grafts. So each rename may take either way. */
+static void a_directory_that_goes_away_back_and_away_again_removes_no_save(void **state)
+{
+    static const struct change RENAMES[] = {
+        {.path = "run", .to = "away"}, {.path = "away", .to = "run"}, {.path = "run", .to = "kept"}};
+    enum { NOTHING, RELOAD, COMMIT, PAUSES };
+    (void)state;
+
+    for (unsigned i = 0; i < 8 * PAUSES * PAUSES; i++) {
+        const unsigned grafts = i % 8, pauses[] = {i / 8 % PAUSES, i / 8 / PAUSES, COMMIT};
+        begin("run/model", "step 100");
+        test_publish(&three, OTHER, "run/state/rate", "0.1");
+        reload(STALE);
+        save(OTHER, "run/model", "step 9000");
+        commit(OTHER);
+
+        for (unsigned step = 0; step < 3; step++) {
+            edit(STALE, grafts >> step & 1 ? rename_whole : rename_by_name, RENAMES[step]);
+            if (pauses[step] == RELOAD)
+                reload(STALE);
+            else if (pauses[step] == COMMIT)
+                commit(STALE);
+        }
+
+        see("run/model", "step 9000");
+        see("kept/model", "step 100");
+        see("kept/state/rate", "0.1");
+        assert_int_equal(mode_of("run/state/rate"), 0);
+        assert_int_equal(mode_of("away/model"), 0);
+        end();
+    }
+}
+
 static int step_rename(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct change *change = context;
@@ -590,6 +704,73 @@ static void a_commit_during_a_rename_back_loses_no_file(void **state)
         commit(STALE);
 
         see("run/model", "step 100");
+        assert_int_equal(mode_of("away/model"), 0);
+        end();
+    }
+}
+
+/* The graft back leaves no record that could say that the file has returned. */
+static void a_change_after_a_graft_back_is_no_save(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        const bool is_in_place = i & 1, is_away_whole = i & 2;
+        begin("run/model", "step 100");
+        save(OTHER, "run/model", "step 9000");
+        commit(OTHER);
+
+        edit(STALE, is_away_whole ? rename_whole : rename_by_name,
+             (struct change){.path = "run", .to = "away"});
+        edit(STALE, rename_whole, (struct change){.path = "away", .to = "run"});
+        if (is_in_place)
+            change_in_place(STALE, "run/model", "step 101");
+        else
+            edit(STALE, set_mode, (struct change){.path = "run/model", .mode = 0600});
+        commit(STALE);
+
+        see("run/model", "step 9000");
+        if (is_in_place)
+            see_copy("", "step 101", true);
+        else
+            assert_int_equal(mode_of("run/model"), 0600);
+        end();
+    }
+}
+
+/* A graft takes one step, so a commit can only be in flight around it. */
+static void a_commit_around_a_graft_back_loses_no_file(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 16; i++) {
+        const bool is_away_whole = i & 1, reloads = i & 2, has_rival = i & 4, is_refused_first = i & 8;
+        begin("run/model", "step 100");
+        test_publish(&three, OTHER, "run/state/rate", "0.1");
+        reload(STALE);
+        edit(STALE, is_away_whole ? rename_whole : rename_by_name,
+             (struct change){.path = "run", .to = "away"});
+
+        /* A commit that has not heard of the rival fails its condition, and begins again. */
+        if (has_rival && is_refused_first)
+            world_link_isolate(three.world, STALE);
+        if (has_rival) {
+            save(OTHER, "run/model", "step 9000");
+            commit(OTHER);
+        }
+
+        world_link_isolate(three.world, STALE);
+        struct world_call *call = start_commit(STALE, REPLICA_COMMIT_TIMER);
+        world_run_for(three.world, 100);
+        assert_int_not_equal(replica_view_info(view_of(STALE))->commit, REPLICA_COMMIT_NONE);
+        edit(STALE, rename_whole, (struct change){.path = "away", .to = "run"});
+        world_link_rejoin(three.world, STALE);
+        assert_int_equal(world_call_wait(three.world, call), 0);
+
+        if (reloads)
+            reload(STALE);
+        commit(STALE);
+
+        see("run/model", has_rival ? "step 9000" : "step 100");
+        see("run/state/rate", "0.1");
         assert_int_equal(mode_of("away/model"), 0);
         end();
     }
@@ -713,19 +894,10 @@ static void the_writer_keeps_its_own_version_of_a_merged_log(void **state)
     free(own);
 }
 
-static int count_lost(void *context, struct replica_path path, const struct replica_version *version)
-{
-    (void)path;
-    (void)version;
-    ++*(size_t *)context;
-    return 0;
-}
-
 static void a_save_over_a_merged_log_reports_the_other_lines(void **state)
 {
     (void)state;
     for (int is_explicit = 0; is_explicit < 2; is_explicit++) {
-        size_t lost_n = 0;
         begin("log", "head\n");
         append(OTHER, "log", "a1\n");
         commit(OTHER);
@@ -735,11 +907,7 @@ static void a_save_over_a_merged_log_reports_the_other_lines(void **state)
         save(STALE, "log", "edited\n");
         commit_with(STALE, is_explicit ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER);
         see("log", "edited\n");
-
-        const struct replica_volume *volume =
-            gossip_peer_volume(world_peer(three.world, JUDGE), &three.volume);
-        assert_int_equal(replica_map_history_lost(replica_volume_map(volume), count_lost, &lost_n), 0);
-        assert_int_equal(lost_n, 1);
+        assert_int_equal(lost_versions(), 1);
         end();
     }
 }
@@ -924,6 +1092,72 @@ static void a_reader_leaves_the_journal_of_a_writer_alone(void **state)
     }
 }
 
+/* The reader's name may have been committed as nothing, or be part of a commit in flight. */
+static void a_name_that_came_and_went_hides_no_file_after_a_reload(void **state)
+{
+    enum { DIRTY, RESTARTED, IN_FLIGHT, COMMITTED, CASES };
+    (void)state;
+
+    for (int stage = DIRTY; stage < CASES; stage++) {
+        struct world_call *call = NULL;
+        begin("db", page_of('0'));
+        save(STALE, "db-wal", "");
+        edit(STALE, remove_path, (struct change){.path = "db-wal"});
+        test_put_text(three.world, STALE, &three.views[STALE], "tmp/result", "best");
+        edit(STALE, rename_by_name, (struct change){.path = "tmp", .to = "done"});
+
+        save(OTHER, "db-wal", "row a");
+        test_put_text(three.world, OTHER, &three.views[OTHER], "tmp/result", "theirs");
+        commit(OTHER);
+
+        if (stage == RESTARTED) {
+            world_node_crash(three.world, STALE, true);
+            world_node_boot(three.world, STALE);
+        } else if (stage == IN_FLIGHT) {
+            call = start_commit(STALE, REPLICA_COMMIT_TIMER);
+        } else if (stage == COMMITTED) {
+            commit(STALE);
+        }
+        reload(STALE);
+        test_expect_text(three.world, STALE, &three.views[STALE], "db-wal", "row a");
+        test_expect_text(three.world, STALE, &three.views[STALE], "tmp/result", "theirs");
+        if (call != NULL)
+            assert_int_equal(world_call_wait(three.world, call), 0);
+
+        change_in_place(STALE, "db-wal", "row a, row b");
+        commit(STALE);
+        see("db-wal", "row a, row b");
+        see("done/result", "best");
+        see("tmp/result", "theirs");
+        assert_int_equal(copies_of(STALE).n, 0);
+        end();
+    }
+}
+
+/* The second removal has no base either. */
+static void a_reload_brings_back_no_file_that_the_view_has_removed(void **state)
+{
+    (void)state;
+    for (int has_commit_between = 0; has_commit_between < 2; has_commit_between++) {
+        struct replica_version version = {0};
+        begin("model", "step 50");
+
+        edit(STALE, remove_path, (struct change){.path = "model"});
+        if (has_commit_between)
+            commit(STALE);
+        save(STALE, "model", "step 100");
+        edit(STALE, remove_path, (struct change){.path = "model"});
+        test_publish(&three, OTHER, "other", "moves the snapshot");
+        reload(STALE);
+
+        assert_int_equal(replica_view_lookup(view_of(STALE), PATH("model"), &version), REPLICA_E_NOTFOUND);
+        replica_version_close(&version);
+        commit(STALE);
+        assert_int_equal(mode_of("model"), 0);
+        end();
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -936,9 +1170,14 @@ int main(void)
         cmocka_unit_test(a_write_that_repeats_another_one_outdates_a_save_between_them),
         cmocka_unit_test(the_order_of_commits_decides_if_a_clock_is_wrong),
         cmocka_unit_test(new_files_and_prompt_saves_need_no_sequencer),
+        cmocka_unit_test(a_commit_of_new_files_takes_no_round_trip_for_conflicts),
         cmocka_unit_test(a_rename_away_and_back_is_no_save),
         cmocka_unit_test(a_rename_after_a_rename_back_is_no_removal),
+        cmocka_unit_test(a_directory_that_goes_away_back_and_away_again_removes_no_save),
         cmocka_unit_test(a_commit_during_a_rename_back_loses_no_file),
+        cmocka_unit_test(a_change_after_a_graft_back_is_no_save),
+        cmocka_unit_test(a_save_through_either_name_conflicts_with_a_file_that_replaces_it),
+        cmocka_unit_test(a_commit_around_a_graft_back_loses_no_file),
         cmocka_unit_test(attributes_apply_to_the_newer_data),
         cmocka_unit_test(attributes_revert_nothing_that_this_node_has_not_heard_of),
         cmocka_unit_test(attributes_revive_no_file_and_outdate_no_save),
@@ -957,6 +1196,8 @@ int main(void)
         cmocka_unit_test(a_database_is_removed_with_its_journal_or_not_at_all),
         cmocka_unit_test(two_jobs_that_create_one_database_conflict),
         cmocka_unit_test(a_reader_leaves_the_journal_of_a_writer_alone),
+        cmocka_unit_test(a_name_that_came_and_went_hides_no_file_after_a_reload),
+        cmocka_unit_test(a_reload_brings_back_no_file_that_the_view_has_removed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -255,8 +255,18 @@ int view_graft_base(struct replica_view *view, struct view_graft *graft,
 int view_graft_derived_base(struct replica_view *view, const struct replica_target_name *name,
                             uint64_t generation, struct view_record *record)
 {
-    struct view_graft *graft = view_graft_first(present(view), generation, generation, NULL);
-    return graft == NULL ? REPLICA_E_CORRUPT : view_graft_base(present(view), graft, name, record);
+    struct replica_view *now = present(view);
+    const uint64_t low =
+        view_record_is_frozen(now, generation) ? now->frozen.low : now->generations.dirty_low;
+    struct replica_path dir, last;
+
+    /* The commit's first graft over the name has changed the committed version. A later one may have a newer snapshot, in which the
+     * first one has hidden another writer's version. */
+    replica_path_split(name->path, &dir, &last);
+    struct view_graft *graft = view_graft_first(now, low, generation, &dir);
+    if (graft == NULL)
+        graft = view_graft_first(now, generation, generation, NULL);
+    return graft == NULL ? REPLICA_E_CORRUPT : view_graft_base(now, graft, name, record);
 }
 
 int view_graft_follow(const struct view_graft *graft, char text[REPLICA_PATH_MAX + 1],

@@ -43,24 +43,48 @@ static bool may_return(const struct view_intent_change *change, const struct vie
     return entry->kind != REPLICA_KIND_FILE || entry->blob.kind != REPLICA_BLOB_DRAFT;
 }
 
-/* The commit finds other returns (view_sides.c). It cannot if the file is renamed away again, because a removal has no entry. After
- * an error, the file is not known to have returned. */
-static bool undoes_uncommitted_rename(struct replica_view *view, const struct view_intent_change *change)
+/* Whether uncommitted renames have brought the entry back to where it was. The commit finds other returns (view_sides.c), but it
+ * cannot once the file has been changed. After an error, the file is not known to have returned. */
+static bool has_returned(struct replica_view *view, const struct replica_target_name *name,
+                         const struct replica_entry *entry)
 {
-    const struct view_record *beneath = change->beneath;
     struct replica_version before = {0};
     struct replica_view past;
     bool is_overlaid;
 
-    if (beneath == NULL || beneath->generation < view->generations.dirty_low || !beneath->tombstone ||
-        beneath->trace.intent.kind != ENTRY_EDIT)
+    view_lookup_past(view, view->generations.dirty_low - 1, &past);
+    const bool is_same = view_record_merged(&past, name, &before, &is_overlaid) == 0 &&
+                         view_sides_has_returned(entry, &before);
+    replica_version_close(&before);
+    return is_same;
+}
+
+static bool undoes_uncommitted_rename(struct replica_view *view, const struct view_intent_change *change)
+{
+    const struct view_record *beneath = change->beneath;
+
+    if (beneath == NULL || beneath->generation < view->generations.dirty_low || !beneath->tombstone)
         return false;
 
-    view_lookup_past(view, view->generations.dirty_low - 1, &past);
-    const bool has_returned = view_record_merged(&past, change->name, &before, &is_overlaid) == 0 &&
-                              view_sides_has_returned(change->entry, &before);
-    replica_version_close(&before);
-    return has_returned;
+    /* A graft does not say whether it has moved the file or removed it. Only a move lets the file come back. */
+    if (!beneath->derived && beneath->trace.intent.kind != ENTRY_EDIT)
+        return false;
+    return has_returned(view, change->name, change->entry);
+}
+
+/* The intent of the uncommitted change that an edit continues. A derived record has none, but stands for a rename. */
+static struct entry_intent intent_beneath(struct replica_view *view, const struct view_intent_change *change)
+{
+    const struct view_record *beneath = change->beneath;
+    struct entry_intent intent = {.kind = ENTRY_MOVE, .follows_commit = true};
+
+    if (!beneath->derived)
+        return beneath->trace.intent;
+
+    /* A directory on its way would read the past for each of its tombstones, which need no such difference. */
+    if (change->continues && has_returned(view, change->name, &beneath->entry))
+        intent.kind = ENTRY_EDIT;
+    return intent;
 }
 
 void view_intent_set(struct replica_view *view, const struct view_intent_change *change,
@@ -83,15 +107,17 @@ void view_intent_set(struct replica_view *view, const struct view_intent_change 
     }
     if (may_return(change, record)) {
         intent->kind = ENTRY_MOVE;
-        if (undoes_uncommitted_rename(view, change))
+        if (undoes_uncommitted_rename(view, change)) {
             *intent = beneath->trace.intent;
+            intent->kind = ENTRY_EDIT;
+        }
     }
     if (!is_edit(view, change, record))
         return;
 
     /* An edit of an uncommitted change is part of that change. */
     if (is_over_dirty) {
-        *intent = beneath->trace.intent;
+        *intent = intent_beneath(view, change);
         return;
     }
 
@@ -168,6 +194,36 @@ int replica_view_intent_note_save(struct replica_view *view, struct replica_path
         replica_view_overwritten_add(view, path);
 
     return note_file(view, path, note_save, log);
+}
+
+int replica_view_intent_note_other_name(struct replica_view *view, struct replica_path path,
+                                        struct replica_path other, struct replica_kv_batch *log)
+{
+    struct replica_entry link = {.kind = REPLICA_KIND_LINK};
+    struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
+    struct replica_id object_of_other = {{0}};
+    char text[REPLICA_PATH_MAX + 1];
+
+    int rv = view_shared_find_object(view, path, &link.object);
+    if (rv == 0)
+        rv = view_shared_find_object(view, other, &object_of_other);
+
+    /* A reload may have given that name to another file. */
+    if (rv != 0 || replica_id_is_zero(&link.object) || !replica_id_equal(&link.object, &object_of_other))
+        return rv;
+
+    rv = view_full_path(view, other, text, &name.path);
+    if (rv == 0)
+        rv = view_write_refuse_alias(view, name.path);
+    if (rv == 0)
+        rv = view_write_check_parent(view, name.path, log);
+    if (rv == 0)
+        rv = view_record_put(view, &name, false, &link, log);
+    if (rv == 0)
+        rv = note_target(view, &name, note_save, log);
+
+    /* Nothing is saved through an alias. */
+    return rv == REPLICA_E_READONLY ? 0 : rv;
 }
 
 static void note_create(const struct replica_view *view, struct view_record *record)

@@ -12,6 +12,8 @@
 
 /* Versions of one target that are searched for a base. An older one counts as expired. */
 #define VERSIONS_MAX 1000
+/* The same for a file that a rename may have brought back. Each rename onto a path that was removed pays for this search. */
+#define DEPARTURE_VERSIONS_MAX 32
 /* The other half of a commit's conditions is left to its callers. */
 #define REQUIRED_SIZE_MAX (REPLICA_CONDITIONS_SIZE_MAX / 2)
 
@@ -235,20 +237,45 @@ bool view_sides_has_returned(const struct replica_entry *ours, const struct repl
            view_sides_have_same_data(ours, &before->entry);
 }
 
-static int resolve_move(struct replica_view *view, struct view_sides *sides)
+/* The same after a reload has taken that commit out of the overlay: the path's history has the file. Errors: NOTFOUND. */
+static int find_departed_in_history(const struct replica_reconciliation *reconciliation,
+                                    const struct view_sides *sides, struct replica_version *ret_departed)
+{
+    const struct replica_target_name name = view_name_of_op(&sides->op);
+    const struct replica_map *map = replica_volume_map(reconciliation->step->volume);
+    uint64_t next_seq = sides->theirs.apply_seq;
+
+    for (size_t i = 0; i < DEPARTURE_VERSIONS_MAX && next_seq > 0; i++) {
+        const int rv = read_at(reconciliation, map, &name, next_seq - 1, ret_departed);
+        if (rv != 0 || view_sides_has_returned(&sides->op.entry, ret_departed))
+            return rv;
+        next_seq = ret_departed->apply_seq;
+    }
+    return REPLICA_E_NOTFOUND;
+}
+
+static int resolve_move(const struct replica_reconciliation *reconciliation, struct view_sides *sides)
 {
     const struct replica_op *op = &sides->op;
     struct replica_version departed = {0};
 
+    /* A file has come by one rename, and has left by another. Neither has removed a version that the view has not seen. */
+    if (op->tombstone) {
+        sides->intent.kind = ENTRY_EDIT;
+        return 0;
+    }
+
     sides->intent.kind = ENTRY_SAVE;
-    if (op->tombstone || op->entry.kind == REPLICA_KIND_DIRECTORY)
+    if (op->entry.kind == REPLICA_KIND_DIRECTORY)
         return 0;
     if (view_sides_has_returned(&op->entry, &sides->seen))
         sides->intent.kind = ENTRY_EDIT;
     if (!sides->seen.tombstone || !sides->intent.follows_commit)
         return 0;
 
-    const int rv = find_departed(view, op, &departed);
+    int rv = find_departed(reconciliation->step->view, op, &departed);
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = find_departed_in_history(reconciliation, sides, &departed);
     if (rv != 0 || !view_sides_has_returned(&op->entry, &departed)) {
         replica_version_close(&departed);
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -308,7 +335,7 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     if (rv == 0 && sides->intent.kind == ENTRY_CREATE)
         resolve_creation(sides);
     if (rv == 0 && sides->intent.kind == ENTRY_MOVE)
-        rv = resolve_move(view, sides);
+        rv = resolve_move(reconciliation, sides);
     if (rv != 0)
         return rv;
 

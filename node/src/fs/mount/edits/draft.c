@@ -30,7 +30,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ATTEMPTS_MAX 100 /* to get a draft that still takes writes when it is used */
+#define ATTEMPTS_MAX    100 /* to get a draft that still takes writes when it is used */
+#define SAVED_NAMES_MAX 64  /* of one file with hard links; each gets a record and an op */
 
 static int act(struct mount_change *change)
 {
@@ -179,11 +180,34 @@ static void resume(struct mount_change *change, int code)
         begin_act(change);
 }
 
+/* An OPEN has only the inode, so the program may have saved a file with hard links through any name that the kernel knows. Each
+ * of them has to conflict with another writer's file at that name. The last ones that were looked up come first. */
+static int save_other_names(const struct mount_change *change, struct replica_view *view,
+                            struct replica_path path, struct replica_kv_batch *log)
+{
+    struct mount_inodes *inodes = &change->mount->inodes;
+    int rv = 0;
+
+    for (size_t n = 1; rv == 0 && n < SAVED_NAMES_MAX && mount_inodes_names_next(inodes, change->inode, n);
+         n++) {
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_path other;
+
+        if (mount_inodes_path(inodes, change->inode, NULL, text, &other) == 0)
+            rv = replica_view_intent_note_other_name(view, path, other, log);
+    }
+    return rv;
+}
+
+/* The view has noted a save at that path. */
 static int mark_draft(struct mount_change *change, struct replica_view *view, struct replica_path path,
                       struct replica_kv_batch *log)
 {
     change->needs_mark = false;
-    return mount_saves_mark(change, view, path, log);
+
+    /* A shared mount always writes to the latest version of a file. */
+    const int rv = change->mount->options.shared ? 0 : save_other_names(change, view, path, log);
+    return rv != 0 ? rv : mount_saves_mark(change, view, path, log);
 }
 
 static struct mount_change *change_of_tracker(struct node_file_tracker *tracker)

@@ -27,6 +27,8 @@ struct writers_options {
     uint64_t request_bytes_per_s; /* of one request to the bucket; 0: only the link limits it */
     uint32_t request_ms;          /* the mean round trip of a request */
     uint32_t uploads_per_s;       /* beyond which the bucket throttles; 0: no limit */
+    bool has_logs;                /* Each writer's commit also appends a line to a log of its own. */
+    bool is_background;           /* The commits are those of the timer, and not requested. */
     bool skips_resume;
     void (*trace)(void *context, const char *line); /* may be NULL */
 };

@@ -89,6 +89,8 @@ int verb_writers(int argc, char **argv)
          .help = "uploads per second beyond which the bucket throttles; 0: no limit",
          .number = &uploads_per_s,
          .max = 1000000},
+        {.name = "--logs", .help = "each writer also appends to its own log", .flag = &options.has_logs},
+        {.name = "--background", .help = "commit as the timer does", .flag = &options.is_background},
         {.name = "--no-resume", .help = "end with the last commit", .flag = &options.skips_resume},
         {.name = "--loop",
          .value = "US",

@@ -6,11 +6,13 @@
 #include "gossip/bucket_window.h"
 #include "replica/error.h"
 #include "replica/number.h"
+#include "replica/view_intent.h"
 #include "sim/hollow.h"
 
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define VOLUME   "checkpoints"
 #define BEGIN_MS 60000
@@ -272,12 +274,77 @@ static struct shard_name name_shard(size_t number)
     return name;
 }
 
+struct log_change {
+    size_t writer;
+    size_t lines_n; /* that the log has afterwards */
+};
+
+static int append_line(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    static const char LINES[] = "step 1\nstep 2\n";
+    const struct log_change *change = context;
+    const size_t size = change->lines_n * strlen("step 1\n");
+    const struct replica_entry entry = {.kind = REPLICA_KIND_FILE,
+                                        .mode = 0644,
+                                        .size = size,
+                                        .blob = {.data = (const uint8_t *)LINES, .size = size}};
+    char text[32];
+    assert(size < sizeof LINES);
+
+    snprintf(text, sizeof text, "log%zu", change->writer);
+    const struct replica_path path = {text, strlen(text)};
+
+    const int rv = replica_view_write(view, path, &entry, log);
+    if (rv != 0)
+        return rv;
+    return replica_view_intent_note_append(view, path, change->lines_n == 1 /* is_created */, log);
+}
+
+static void append_to_logs(struct scene *scene, size_t lines_n)
+{
+    for (size_t i = 0; i < scene->options->writers && is_sound(scene); i++) {
+        const struct machine *writer = &scene->machines[i];
+        struct log_change change = {.writer = i, .lines_n = lines_n};
+
+        if (world_edit(scene->world, writer->node, &writer->view, append_line, &change) != 0)
+            world_fail(scene->world, "node %zu cannot append to its log", writer->node);
+    }
+}
+
+static void begin_commit(struct scene *scene, struct machine *writer)
+{
+    struct gossip_peer_request background = {.kind = GOSSIP_PEER_COMMIT,
+                                             .view = writer->view,
+                                             .is_automatic = true,
+                                             .cause = REPLICA_COMMIT_TIMER};
+
+    if (scene->options->is_background)
+        writer->call = world_call_request(scene->world, writer->node, &background);
+    else
+        writer->call = world_view_commit_start(scene->world, writer->node, &writer->view);
+}
+
+/* Each log gets a committed line, and another one that goes with the shard. */
+static bool begin_logs(struct scene *scene)
+{
+    append_to_logs(scene, 1 /* line */);
+    for (size_t i = 0; i < scene->options->writers; i++)
+        begin_commit(scene, &scene->machines[i]);
+    if (!wait_for_calls(scene, "the commit of a new log", false /* bystander */))
+        return false;
+
+    append_to_logs(scene, 2 /* lines */);
+    return is_sound(scene);
+}
+
 static bool save(struct scene *scene, struct writers_result *result)
 {
     struct world *world = scene->world;
     uint64_t loop_before_us[WRITERS_VOTERS];
 
     if (!open_views(scene, WRITERS_VOTERS))
+        return false;
+    if (scene->options->has_logs && !begin_logs(scene))
         return false;
     world_run_for(world, REST_MS);
 
@@ -290,7 +357,7 @@ static bool save(struct scene *scene, struct writers_result *result)
         if (world_hollow_put(world, writer->node, &writer->view, name_shard(i).text,
                              scene->options->shard_bytes) != 0)
             world_fail(world, "node %zu cannot put its shard", writer->node);
-        writer->call = world_view_commit_start(world, writer->node, &writer->view);
+        begin_commit(scene, writer);
     }
     if (!is_sound(scene) || !wait_for_calls(scene, "a commit", true /* bystander */))
         return false;

@@ -5,6 +5,7 @@
 #include "bucket/bucket.h"
 #include "cluster/control/control.h"
 #include "cluster/member/member.h"
+#include "gossip/fleet.h"
 #include "gossip/followers.h"
 #include "gossip/readers.h"
 #include "gossip/refresh.h"
@@ -271,6 +272,18 @@ static const struct reference {
     {GOSSIP_MODULE_SURVEY, GOSSIP_READERS_FORGOTTEN,
      "92c410000000000001760d00000000000000009196c41000000000000000000000000000000000b2756e7265636f7264"
      "65642d72656164657273cdc4cec2c3c2"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_FLEET_ASK,
+     "93c41001000000000000000000000000000000c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4c2"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_FLEET_READY, "c41001000000000000000000000000000000"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_FLEET_MEASURE,
+     "9493c41001000000000000000000000000000000c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4c3c41007070707070707"
+     "070707070707070707910092c4280102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f200000"
+     "000000011170ce000222e0"},
+    {GOSSIP_MODULE_SURVEY, GOSSIP_FLEET_REPORT,
+     "99c41001000000000000000000000000000000c2ce000111709192c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a3612f"
+     "629198c410a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a4a22f6da174c41007070707070707070707070707070707c4100000"
+     "000000000000000000000000000000c3a763757272656e74c205039194a86469736b5f6c6f77c3a474657874a672656d"
+     "656479"},
     {GOSSIP_MODULE_REVOCATION, GOSSIP_REVOCATION_DIGEST,
      "92c41000000000000000010000000000000000c41000000000000000000000000000000000"},
     {GOSSIP_MODULE_REVOCATION, GOSSIP_REVOCATION_LIST, "92c410000000000000000100000000000000009140"},
@@ -392,12 +405,17 @@ static size_t find_follower(const struct world *world)
     return replica_id_equal(&status.leader, &first) ? 1 : 0;
 }
 
-/* The shell's part of three protocols, for a node without mounts, keys or revocations. */
+/* The shell's part of four protocols, for a node without mounts, keys or revocations. */
 
 static bool next_mount(void *context, size_t *cursor, struct followers_mount *ret_mount)
 {
     (void)context, (void)cursor, (void)ret_mount;
     return false;
+}
+
+static void describe_node(void *context, const struct fleet_question *question, struct fleet_report *report)
+{
+    (void)context, (void)question, (void)report;
 }
 
 static bool accepts_key(void *context, const struct replica_id *key)
@@ -424,6 +442,9 @@ static void attach_shell(const struct gossip_peer *peer)
         .accepts = accepts_key, .digest = digest_revocations, .merge = merge_revocations};
     static struct gossip_followers followers;
     static struct gossip_refresh refresh;
+    static struct gossip_fleet fleet;
+    fleet = (struct gossip_fleet){.peer = peer, .describe = describe_node};
+    gossip_fleet_serve(&fleet);
     refresh = (struct gossip_refresh){.peer = peer};
     gossip_refresh_serve(&refresh);
     followers = (struct gossip_followers){gossip_peer_rpc(peer), gossip_peer_views(peer), next_mount, NULL};

@@ -74,15 +74,15 @@ enum gossip_member_state {
 #define GOSSIP_FEATURE_QUOTAS       (1u << 21) /* replica/quota.h */
 /* A voter takes the calls of uploads in batches. No volume records it. */
 #define GOSSIP_FEATURE_UPLOAD_BATCHES (1u << 22)
-/* A voter keeps the traces of programs' starts. No volume records it. */
-#define GOSSIP_FEATURE_TRACES (1u << 23)
+#define GOSSIP_FEATURE_TRACES         (1u << 23) /* A voter keeps traces of starts. No volume records it. */
+#define GOSSIP_FEATURE_FLEET          (1u << 25) /* gossip/fleet.h. No volume records it. */
 /* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
 /* The oldest release that this one works with, and its features. No peer lacks them, so no sender checks for them. */
 #define GOSSIP_OLDEST_RELEASE    "0.7"
 #define GOSSIP_REQUIRED_FEATURES ((GOSSIP_FEATURE_UPLOAD_BATCHES << 1) - 1) /* that bit and all below it */
 /* All features that this version supports. */
-#define GOSSIP_FEATURES (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_TRACES)
+#define GOSSIP_FEATURES (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_TRACES | GOSSIP_FEATURE_FLEET)
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */

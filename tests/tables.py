@@ -22,7 +22,10 @@ LITERAL = r'"(?:[^"\\\n]|\\.)*"'
 STRING = rf"{LITERAL}(?:\s*(?:{LITERAL}|[A-Z]\w+))*"  # adjacent literals and macros, which the compiler joins
 
 # The code that writes these metrics takes the name as a parameter, so no format string has both the name and the label.
-SHARED_LABELS = {r"remora_volume_\w+": "volume", r"remora_(commit|reload)_failures_total": "reason"}
+SHARED_LABELS = {r"remora_volume_\w+": "volume", r"remora_(commit|reload)_failures_total": "reason",
+                 r"remora_fleet_nodes": "state", r"remora_fleet_problem_nodes": "code,severity", r"remora_fleet_release_nodes": "version",
+                 r"remora_version_bytes": "volume,at", r"remora_version_nodes": "volume,at,state",
+                 r"remora_version_(cached_bytes|pins|mounts|other_mounts)": "volume,at,node,store"}
 
 UNITS = {
     "size": {"TiB": 1 << 40, "GiB": 1 << 30, "MiB": 1 << 20, "KiB": 1 << 10, "bytes": 1},

@@ -12,6 +12,7 @@
 #include "gossip/followers.h"
 #include "platform/process/complain.h"
 #include "services/api/api.h"
+#include "services/api/fleet.h"
 #include "services/bench/link.h"
 #include "services/dashboard/dashboard.h"
 #include "services/doctor/doctor_service.h"
@@ -38,6 +39,7 @@ struct parts {
     struct gateway_sidecar *gateway;  /* NULL without --s3 */
     struct node_api *api;
     struct gossip_followers followers;
+    struct gossip_fleet fleet;
 };
 
 static void register_services(struct node *node, struct parts *parts)
@@ -142,6 +144,9 @@ static int start_serving(struct node *node, struct parts *parts, char **ret_mess
                                                  .next_mount = next_serving_mount,
                                                  .context = node};
     gossip_followers_serve(&parts->followers);
+    parts->fleet =
+        (struct gossip_fleet){.peer = node_get_peer(node), .describe = api_fleet_answer, .context = node};
+    gossip_fleet_serve(&parts->fleet);
     if (rv == 0)
         rv = node_watchdog_new(node, &parts->watchdog);
     if (rv == 0)

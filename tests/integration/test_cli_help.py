@@ -12,7 +12,7 @@ CALLS = {
     "keygen": ("{at}/key{n}",), "key list": ("",), "wait": ("",), "status": ("",), "doctor": ("",), "bench": ("--seconds 0.1",),
     "cluster members": ("",), "cluster status": ("",), "cluster transfers": ("v",),
     "dashboard": ("--print",), "top": ("--once",), "volume create": ("c{n}",), "volume list": ("",), "volume info": ("v",), "volume voters": ("v",),
-    "volume set": ("v --history 7d",), "volume break-lease": ("v {name}",),
+    "volume nodes": ("v",), "volume set": ("v --history 7d",), "volume break-lease": ("v {name}",),
     "volume clone": ("v k{n}",), "diff": ("v w",), "audit": ("",),
     "volume verify": ("v",), "volume fsck": ("v",), "volume gc": ("",), "volume rename": ("r{n} s{n} -y", "volume create r{n}"),
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),
@@ -27,7 +27,7 @@ CALLS = {
 ELSEWHERE = ("node", "up", "down", "invite", "watch", "cluster init", "cluster leave", "cluster forget", "cluster recover", "key revoke", "store rekey", "store unlock", "store lock", "bucket check", "volume bucket", "volume recover", "import", "export", "refresh")  # the settings of a node; what never ends; what begins or ends its cluster; what needs a server
 # Values of options, with others that they need.
 VALUES = {
-    "run --s3": "v",
+    "run --s3": "v", "status --metrics": "--cluster",
     "doctor --report": "{at}/report{n}", "doctor --with-names": "--report {at}/report{n}",
     "keygen --from": "{key} --role cache", "keygen --role": "cache --from {key}", "keygen --volume": "v --role cache --from {key}",
     "keygen --name": "job --role cache --from {key}",

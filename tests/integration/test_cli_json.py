@@ -106,6 +106,8 @@ class Json(unittest.TestCase):
         self.assertIn("volumes", self.json("cluster", "status"))
         self.expect(["nodes", "transfers", "contents", "more", "sampled"], "cluster", "transfers")
         self.expect(["time_ms", "status", "transfers", "health"], "top", "--once")
+        self.expect(["working", "counts", "problems", "releases", "read_bytes", "bucket_bytes", "nodes", "more"], "status", "--cluster")
+        self.expect(["volume", "at", "release", "files", "bytes", "estimated", "counts", "cached", "nodes", "more"], "volume", "nodes", "w")
         self.expect(VOLUME, "volume", "voters", "w")
         self.expect(VOLUME, "volume", "set", "w", "--history", "1d")
 

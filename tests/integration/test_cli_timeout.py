@@ -40,6 +40,7 @@ COMMANDS = {
     "volume info": ("v", 0, 0),  # It falls back to this node's state.
     "volume set": ("v --history 1d", 4, 0),
     "volume bucket": ("v", 2, 2),
+    "volume nodes": ("v", 3, 0),
     "volume voters": ("v --set n1", 4, 0),
     "volume verify": ("v", 3, 0),
     "volume fsck": ("v", 3, 0),

@@ -30,6 +30,7 @@ RULES = f"uid:{READER}=shared:ro uid:{WRITER}=shared"
 class Need(enum.Enum):
     ADMISSION = "The answer has only what the caller may see."
     NODE = "It concerns the node itself, and is for the node's user."
+    FLEET = "It shows the state of all nodes, and is for those who may read all volumes."
     CLUSTER = "It is for the user of a node with a full credential."
     READ = "It reads the volume."
     WRITE = "It changes the volume's files, which the history can undo."
@@ -45,10 +46,11 @@ NEEDS = {method: need for need, methods in (
                         mount.list mount.remove mount.open_covered mount.pending mount.publish fs.release"""),
     (Need.NODE, """node.doctor node.report node.bench node.space node.gc node.commit_now cluster.ready key.check key.list key.record
                    audit.info audit.heads audit.nodes cluster.leave cluster.recover key.revoke"""),
+    (Need.FLEET, "cluster.health"),
     (Need.CLUSTER, "cluster.init cluster.forget volume.recover volume.recover_drill"),
     (Need.READ, """cluster.transfers dashboard.link volume.info volume.space volume.check volume.check_bucket volume.voters
                    volume.voters_progress volume.bucket volume.purge_status volume.log volume.changes volume.show volume.watch
-                   volume.history volume.warm tag.list lease.query mount.create view.open view.reload
+                   volume.history volume.nodes volume.warm tag.list lease.query mount.create view.open view.reload
                    view.attach view.limits view.times fs.stat fs.list fs.diff fs.read fs.open fs.hold fs.verify fs.fetch view.hold"""),
     (Need.WRITE, """volume.create volume.clone tag.create tag.move tag.delete tag.collect lease.acquire lease.release
                     fs.put fs.stage fs.mkdir fs.link fs.copy fs.write fs.set fs.rename fs.remove fs.restore view.copy view.commit
@@ -247,7 +249,7 @@ class Parties(unittest.TestCase):
     def test_a_cache(self) -> None:
         self.start()
         cache = self.start_cache()
-        self.play(Party(cache, OWNER, MANAGES, MANAGES))
+        self.play(Party(cache, OWNER | {Need.FLEET}, MANAGES, MANAGES))
 
         # The default keeps versions for up to seven days.
         self.assertIn(b"run the command on a storage node", cache.cli("volume", "set", "shared", "--history", "6d", check=7).stderr)

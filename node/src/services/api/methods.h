@@ -15,6 +15,10 @@ const char *api_cluster_member_state_name(enum gossip_member_state state);
 /* cluster_transfers.c */
 void api_cluster_transfers(struct api_call *call);
 
+/* cluster_health.c, volume_nodes.c */
+void api_cluster_health(struct api_call *call);
+void api_volume_nodes(struct api_call *call);
+
 /* volume_voters.c */
 void api_cluster_recover(struct api_call *call);
 void api_cluster_forget(struct api_call *call);
@@ -123,6 +127,8 @@ void api_mount_create(struct api_call *call);
 void api_mount_remove(struct api_call *call);
 void api_mount_list(struct api_call *call);
 void api_mount_open_covered(struct api_call *call);
+/* Whether this node knows that the view's tag now names another version, or was deleted. */
+bool api_mount_has_tag_moved(const struct gossip_peer *peer, const struct replica_view *view);
 
 /* mount_pending.c */
 void api_mount_pending(struct api_call *call); /* also mount.publish */
@@ -223,6 +229,8 @@ void api_volume_refresh_fail(struct api_call *call);
 /* Operation: the same in the mode that the parameter `local` selects. Afterwards the replica and call->version exist, or the call
  * is answered. A commit or a time gets the view of replica/pin_path.h. */
 void api_volume_refresh_newest(struct api_call *call);
+/* Task: the same for a tag, but a cache gets only that tag's names, in a layer that outlives the call. */
+void api_volume_refresh_tag(struct api_call *call);
 /* Operation: asks the voters how far back they have the history (replica/horizon.h). If none answers within half a second, this
  * node's last knowledge stays. */
 void api_volume_refresh_horizon(struct api_call *call);

@@ -512,11 +512,15 @@ void api_mount_open_covered(struct api_call *call)
 }
 
 /* Whether the view shows a tag that now names another tree, or has been deleted. */
-static bool has_tag_moved(const struct replica_view_options *options, const struct replica_volume *replica)
+bool api_mount_has_tag_moved(const struct gossip_peer *peer, const struct replica_view *view)
 {
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct replica_volume *replica = gossip_peer_volume(peer, &options->volume);
     struct replica_id shown, named;
     struct replica_path below;
     int rv;
+    if (gossip_partial_is_outdated(peer, view))
+        return true;
     if (replica == NULL || replica_view_is_cut(options) ||
         replica_volume_state(replica)->applied_seq <= options->snapshot ||
         !replica_vector_covers(&replica_volume_state(replica)->applied, &options->vector) ||
@@ -648,9 +652,7 @@ static void pack_mount(struct api_call *call, const struct node_mount_info *moun
     api_volume_origin_pack_listing(
         out, gossip_origin_is(volume) && view->options.version.kind == REPLICA_VIEW_LATEST ? replica : NULL,
         view->options.snapshot);
-    api_pack_bool(out, "tag_moved",
-                  has_tag_moved(&view->options, replica) ||
-                      gossip_partial_is_outdated(api_peer(call), mounted));
+    api_pack_bool(out, "tag_moved", api_mount_has_tag_moved(api_peer(call), mounted));
     api_pack_end(out);
 }
 

@@ -216,7 +216,9 @@ bool api_pin_keeper_is_unused(const struct node_api *api, const struct replica_v
     if (!replica_pin_path_owns(view))
         return false;
     REPLICA_LIST_EACH (const struct api_call, call, &api->calls, link)
-        if (call->method != NULL && call->method->run == api_volume_warm && replica_id_is_zero(&call->kept))
+        if (call->method != NULL &&
+            (call->method->run == api_volume_warm || call->method->run == api_volume_nodes) &&
+            replica_id_is_zero(&call->kept))
             return false; /* It may be reading the view, or be about to pin it. */
     for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);

@@ -116,3 +116,33 @@ void api_volume_refresh_newest(struct api_call *call)
 {
     api_task_call(call, refresh_newest);
 }
+
+static void open_tag(struct api_call *call, enum gossip_reload_mode mode)
+{
+    const struct replica_view_options options = {.volume = call->volume_id,
+                                                 .flags = REPLICA_VIEW_READ_ONLY,
+                                                 .version = call->version,
+                                                 .is_lazy = true};
+    api_view_owner_open(call, options, mode, &call->view_id);
+}
+
+void api_volume_refresh_tag(struct api_call *call)
+{
+    struct gossip_peer_request whole = {.kind = GOSSIP_PEER_NAMES, .needs_whole = true};
+    enum gossip_reload_mode mode = GOSSIP_RELOAD_QUORUM;
+    bool is_local = false;
+    API_TASK (call) {
+        if (API_PARAMS(call, API_BOOL("local", &is_local)) != 0 ||
+            (is_local && api_members_choose_local_mode(call, api_call_volume(call), &mode) != 0))
+            return;
+        API_AWAIT(call, open_tag(call, mode));
+        whole.view = call->view_id;
+        if (call->code == 0)
+            API_AWAIT(call, api_request_await(call, &whole));
+        api_view_owner_drop(call, &call->view_id);
+        if (call->code != 0)
+            api_call_fail_answer(call, NULL, call->code, call->answer, call->answer_n);
+        else if (api_call_replica(call) == NULL)
+            api_volume_refresh_fail(call);
+    }
+}

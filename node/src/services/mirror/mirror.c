@@ -140,6 +140,11 @@ void mirror_destroy(struct mirror **mirror)
     *mirror = NULL;
 }
 
+const struct mirror_counters *mirror_get_counters(const struct mirror *mirror)
+{
+    return &mirror->counters;
+}
+
 static void on_write_metrics(void *self, struct replica_buffer *page)
 {
     const struct mirror_counters *hub = &((struct mirror *)self)->counters;

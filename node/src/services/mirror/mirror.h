@@ -34,6 +34,8 @@ int mirror_start(struct mirror *mirror, struct node_audit *audit);
 /* Aborts all requests and downloads, and joins their threads. The loop need not run. */
 void mirror_destroy(struct mirror **mirror);
 
+const struct mirror_counters *mirror_get_counters(const struct mirror *mirror);
+
 extern const struct node_service NODE_MIRROR_SERVICE;
 
 #endif

@@ -154,6 +154,7 @@ int cli_verb_volume_bucket(struct cli *cli);
 int cli_verb_volume_rename(struct cli *cli);
 int cli_verb_volume_delete(struct cli *cli);
 int cli_verb_volume_undelete(struct cli *cli);
+int cli_verb_volume_nodes(struct cli *cli);
 int cli_verb_volume_voters(struct cli *cli);
 int cli_verb_volume_verify(struct cli *cli);
 int cli_verb_volume_fsck(struct cli *cli);

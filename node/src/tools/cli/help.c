@@ -30,7 +30,7 @@ static const struct section {
      {"volume list", "volume info", "volume set", "volume clone", "volume rename", "volume delete",
       "volume undelete"}},
     {"Buckets and the Hugging Face Hub", {"import", "export", "refresh", "bucket check", "volume bucket"}},
-    {"Caching", {"warm", "pin", "unpin", "evict"}},
+    {"Caching", {"warm", "pin", "unpin", "evict", "volume nodes"}},
     {"Nodes and the cluster",
      {"node", "wait", "cluster init", "cluster members", "cluster leave", "cluster forget", "volume voters"}},
     {"Monitoring", {"doctor", "top", "dashboard", "cluster status", "cluster transfers", "bench"}},

@@ -68,6 +68,12 @@ static const struct cli_option DOWN[] = {
     END,
 };
 
+static const struct cli_option NODE_STATUS[] = {
+    {0, "cluster", CLI_FLAG, NULL, "ask all nodes for their problems, releases and reads"},
+    {0, "metrics", CLI_FLAG, NULL, "with --cluster, print Prometheus metrics"},
+    END,
+};
+
 static const struct cli_option INVITE[] = {
     {0, "storage", CLI_FLAG, NULL, "admit storage nodes, which keep the volumes, instead of caches"},
     {0, "volume", CLI_TEXT, "V[:ro]",
@@ -208,6 +214,12 @@ static const struct cli_option VOLUME_LIST[] = {
     {0, "deleted", CLI_FLAG, NULL, "include deleted volumes that can still be undeleted"}, END};
 static const struct cli_option VOLUME_INFO[] = {
     {0, "space", CLI_FLAG, NULL, "show why this node keeps its bytes, and who holds them"}, END};
+static const struct cli_option VOLUME_NODES[] = {
+    {0, "all", CLI_FLAG, NULL, "list each node, even if there are more than 20"},
+    {0, "metrics", CLI_FLAG, NULL, "print Prometheus metrics"},
+    LOCAL,
+    END,
+};
 static const struct cli_option VOLUME_VOTERS[] = {
     {0, "set", CLI_TEXT, "NODE,...", "move the volume to these storage nodes; their number must be odd"},
     END};
@@ -492,7 +504,7 @@ const struct cli_verb CLI_VERBS[] = {
     {"status", "", "show whether the node works, its mounts, and how safe the data is",
      "Also lists what exists only on this machine. Exits with 1 if the node has problems, and with 3 if no\n"
      "node answers.",
-     NULL, 0, 0, cli_verb_status},
+     NODE_STATUS, 0, 0, cli_verb_status},
     {"invite", "", "print a command that adds other machines",
      "The command has a token, which admits any number of machines until `remora key revoke` ends it.\n"
      "The first invitation creates the cluster key, and restarts the node on the network under its mounts.\n"
@@ -587,6 +599,10 @@ const struct cli_verb CLI_VERBS[] = {
      "data in the background, while reads and writes continue. A volume keeps its bucket permanently.\n"
      "After --wait, the volume can be recovered from the bucket alone.",
      VOLUME_BUCKET, 1, 2, cli_verb_volume_bucket},
+    {"volume nodes", "VOL [PATH...]", "show which nodes have a version cached, pinned or mounted",
+     "Asks all nodes how much they have of these paths, or of the whole version, and names the nodes that\n"
+     "did not answer. VOL may be VOL@TAG. With more than 512 files, the shares are estimates.",
+     VOLUME_NODES, 1, -1, cli_verb_volume_nodes},
     {"volume voters", "NAME", "show or change the storage nodes of a volume",
      "Identify nodes by name or store ID, as shown by `remora cluster members`. With --set, the command\n"
      "waits until the new storage nodes have copied the volume and taken over. Reads and writes continue\n"

@@ -11,6 +11,7 @@
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/release.h"
 #include "tools/cli/background/service.h"
+#include "tools/cli/background/status_cluster.h"
 #include "tools/cli/background/status_health.h"
 #include "tools/cli/background/status_losses.h"
 #include "tools/cli/background/status_mounts.h"
@@ -232,6 +233,9 @@ static int show_status(struct cli *cli, const struct background_state *state)
 int cli_verb_status(struct cli *cli)
 {
     struct background_state state;
+
+    if (cli_flag(cli, "cluster") || cli_flag(cli, "metrics"))
+        return background_status_cluster(cli);
 
     int code = background_state_read(&state, background_service_choose_owner(cli));
     if (code == 0)

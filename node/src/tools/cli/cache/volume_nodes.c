@@ -82,7 +82,7 @@ static void print_shares(const struct cli_value *answer)
 
     if (cli_value_bool(answer, "estimated")) {
         cli_fleet_begin_line(&heading);
-        printf("estimated from a sample of the files\n");
+        printf("estimated from a sample, so even \"all\" may lack a few small files\n");
     }
 }
 
@@ -147,7 +147,7 @@ static void print_node(const struct cli_value *answer, const struct cli_value *n
         printf("%s\n", cli_value_label(node, "state"));
         return;
     }
-    printf("%4u %%", percent_cached(answer, node));
+    printf("%c%3u %%", cli_value_bool(answer, "estimated") ? '~' : ' ', percent_cached(answer, node));
 
     CLI_EACH (pin, node, "pins") {
         describe_pin(pin, text);

@@ -11,7 +11,7 @@ from disks import MIB
 from mounting import mounted, mounts
 from origins import OriginCluster
 from releases import PREVIOUS, needs_previous, own_release
-from remora import Node
+from remora import Node, full
 
 
 def survey(node: Node, *words: str) -> dict[str, Any]:
@@ -96,6 +96,7 @@ class Fleet(unittest.TestCase):
         answer = survey(self.voter, "volume", "nodes", "v@many", "/tree")
         self.assertEqual((answer["estimated"], answer["nodes"]["n1"]["cached_bytes"]), (True, 1200_000))
         self.assertAlmostEqual(answer["nodes"]["cache"]["cached_bytes"], 600_000, delta=150_000)  # seven standard deviations
+        wait_for_text(self.voter, "volume nodes v@many /tree", "estimated from a sample", "n1     ~100 %\n")
 
     @mounts
     def test_mounts_name_their_versions(self) -> None:
@@ -155,6 +156,15 @@ class Fleet(unittest.TestCase):
         self.assertRegex(self.voter.cli("status", "--cluster", check=None).stdout, rb"no answer  1 (did not answer in time|offline): hung\n")
         wait_for_text(self.voter, "status --cluster", "1 offline: hung\n", f"releases   {own_release()} on n1\n")
         wait_for_text(self.voter, "status --cluster --metrics", 'remora_fleet_nodes{state="offline"} 1\n')
+
+    @full("it starts 21 nodes")
+    def test_a_larger_fleet_gets_a_summary(self) -> None:
+        crowds.start_caches(self.cluster, 20)
+        crowds.wait_settled(self.cluster.nodes)
+
+        wait_for_text(self.voter, "volume nodes v", "none of it on 20 nodes: c2, c3, c4 and 17 more\n")
+        self.assertNotIn(b"c21", self.voter.cli("volume", "nodes", "v").stdout)
+        wait_for_text(self.voter, "volume nodes v --all", "c21      0 %\n")
 
     @needs_previous
     def test_the_previous_release_is_too_old_even_with_the_data(self) -> None:

@@ -1,10 +1,12 @@
 /* The survey behind `remora volume nodes` and `remora status --cluster` (gossip/fleet.h). The test stands in for the shell:
  * each node has one mount and one problem. */
+/* Labels: long */
 #include "trials.h"
 #include "world_support.h"
 
 #include "gossip/fleet.h"
 #include "replica/merkle.h"
+#include "sim/nat.h"
 
 #define MIB ((size_t)1 << 20)
 
@@ -304,6 +306,56 @@ static void a_scoped_node_cannot_probe_for_the_files_of_other_volumes(void **sta
     assert_int_equal(cached_on(0), 0);
 }
 
+/* The sample has the large file, and as many others as fit, which no node has. */
+static void fill_sample(void)
+{
+    sample = (struct fleet_sample){0};
+    gossip_fleet_sample_add(&sample, &large);
+    for (uint64_t i = 1; i < FLEET_SAMPLE_MAX; i++) {
+        struct replica_content_id absent;
+
+        replica_merkle_content(&i, sizeof i, &absent);
+        gossip_fleet_sample_add(&sample, &absent);
+    }
+    gossip_fleet_sample_finish(&sample);
+}
+
+/* Each sample takes 440 ms to leave, so the last node gets it long after the time at which a silent one is given up. */
+static void a_slow_link_of_the_asking_node_makes_no_node_silent(void **state)
+{
+    (void)state;
+    fill_sample();
+    world_link_set_bandwidth(three.world, 0, 50000 /* bytes per second */, 125000000);
+
+    assert_true(run_survey(0, &sample) > 2000);
+    for (size_t node = 0; node < OLD; node++)
+        assert_int_equal(state_of(node), FLEET_ANSWERED);
+}
+
+static void nodes_behind_nat_answer_a_voter_but_not_each_other(void **state)
+{
+    enum { FIRST = VOTERS, SECOND, ALL };
+    struct world_options options;
+
+    (void)state;
+    world_options_default(&options);
+    options.nodes = ALL;
+    three.world = test_world(&options);
+    world_nat_place(three.world, FIRST, (struct world_nat){.nat = 1});
+    world_nat_place(three.world, SECOND, (struct world_nat){.nat = 2});
+    assert_true(world_cluster_begin(three.world, 60000));
+    world_run_for(three.world, 30000);
+    serve_all(ALL);
+
+    run_survey(0, NULL);
+    assert_int_equal(state_of(FIRST), FLEET_ANSWERED);
+    assert_int_equal(state_of(SECOND), FLEET_ANSWERED);
+
+    run_survey(FIRST, NULL);
+    assert_int_equal(state_of(0), FLEET_ANSWERED);
+    assert_int_equal(state_of(SECOND), FLEET_UNREACHABLE);
+}
+
 /* The worst case: the sample is full, and the dead have only just died, so that the survey has to wait for them. Every node has
  * a gigabit link, on which each message takes 50 µs besides. */
 static void a_thousand_nodes_answer_within_two_seconds_although_a_tenth_are_dead(void **state)
@@ -325,15 +377,7 @@ static void a_thousand_nodes_answer_within_two_seconds_although_a_tenth_are_dead
     serve_all(nodes);
 
     large = publish(&three.views[0], "large", MIB);
-    sample = (struct fleet_sample){0};
-    gossip_fleet_sample_add(&sample, &large);
-    for (uint64_t i = 1; i < FLEET_SAMPLE_MAX; i++) {
-        struct replica_content_id absent;
-
-        replica_merkle_content(&i, sizeof i, &absent);
-        gossip_fleet_sample_add(&sample, &absent);
-    }
-    gossip_fleet_sample_finish(&sample);
+    fill_sample();
 
     for (size_t node = 0; node < nodes; node++) {
         world_link_set_bandwidth(three.world, node, 125000000, 125000000);
@@ -369,6 +413,9 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_reader_sees_shares_but_no_paths_or_problems, set_up, tear_down),
         cmocka_unit_test_setup_teardown(a_scoped_node_cannot_probe_for_the_files_of_other_volumes, set_up,
                                         tear_down),
+        cmocka_unit_test_setup_teardown(a_slow_link_of_the_asking_node_makes_no_node_silent, set_up,
+                                        tear_down),
+        cmocka_unit_test_teardown(nodes_behind_nat_answer_a_voter_but_not_each_other, tear_down),
         cmocka_unit_test_teardown(a_thousand_nodes_answer_within_two_seconds_although_a_tenth_are_dead,
                                   tear_down),
     };

@@ -121,12 +121,13 @@ struct history {
     const struct replica_map *map;
     struct replica_path path;
     uint64_t limit;
+    uint64_t skipped_n; /* versions that earlier pages have listed, and that are still to be passed */
     bool more;
     bool has_gap;                /* A version of the path has been left out since the last listed one. */
     struct replica_buffer bytes; /* of the version before, as its entry names them */
 };
 
-/* Whether a version has the bytes of the last one before it that was neither lost nor a removal. */
+/* Whether a version has the bytes of the next newer one that was neither lost nor a removal. */
 static bool is_same(struct history *history, const struct replica_version *version)
 {
     const struct replica_blob *blob = &version->entry.blob;
@@ -183,6 +184,15 @@ static int pack_version(struct history *history, struct replica_path path,
         history->has_gap = true;
     if (rv != 0 || !is_kept)
         return rv;
+
+    /* `same` and `gap` refer to the newer version, also if that is on an earlier page. */
+    const bool same = is_same(history, version), has_gap = history->has_gap;
+    history->has_gap = false;
+    if (history->skipped_n > 0) {
+        history->skipped_n--;
+        return 0;
+    }
+
     if (api_pack_count(page) == history->limit) {
         history->more = true;
         return 1;
@@ -194,12 +204,11 @@ static int pack_version(struct history *history, struct replica_path path,
     api_pack_uint(page, "size", version->tombstone ? 0 : version->entry.size);
     api_pack_bool(page, "lost", version->lost);
     api_pack_bool(page, "deleted", version->tombstone);
-    api_pack_bool(page, "same", is_same(history, version));
+    api_pack_bool(page, "same", same);
     api_pack_hex(page, "commit", version->stamp.commit.bytes, REPLICA_ID_SIZE);
     api_pack_bool(page, "background", is_of_background_commit(history, version));
-    api_pack_bool(page, "gap", history->has_gap);
+    api_pack_bool(page, "gap", has_gap);
     api_pack_end(page);
-    history->has_gap = false;
     return 0;
 }
 
@@ -242,6 +251,7 @@ void api_volume_history(struct api_call *call)
     struct api_path path;
     bool has_path;
     if (API_PARAMS(call, API_PATH("path", &path, .is_given = &has_path),
+                   API_UINT("from", &history.skipped_n, UINT64_MAX),
                    API_UINT("limit", &history.limit, VERSIONS_MAX)) != 0)
         return;
     API_TASK (call) {

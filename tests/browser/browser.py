@@ -2,6 +2,7 @@
 import http.client
 import json
 import os
+import pathlib
 import shutil
 import sys
 import tempfile
@@ -144,5 +145,39 @@ class Browser:
         """The texts of a table's cells."""
         return self.driver.execute_script("return [...document.querySelectorAll(arguments[0] + ' tbody tr')].map((row) => [...row.children].map((cell) => cell.innerText))", selector)
 
-    def save_picture(self, path):
-        self.driver.save_screenshot(path)
+    def run(self, script, *arguments):
+        return self.driver.execute_script(script, *arguments)
+
+    def go(self, place):
+        """To another view in the same tab, as a link there would."""
+        self.run("location.hash = arguments[0]", place)
+
+    def see_rows(self, expected, selector="main", cells=slice(None)):
+        """Waits until a table has these rows. cells: those of each row that are compared."""
+        def found():
+            return [row[cells] for row in self.rows(selector)]
+
+        remora.wait_for(lambda: f"{selector} has not {expected}, but {found()}:\n{self.text()}", lambda: found() == expected)
+
+    def is_in_view(self, selector):
+        return self.run("const box = document.querySelector(arguments[0]).getBoundingClientRect();"
+                        "return box.height > 0 && box.top >= 0 && box.bottom <= innerHeight", selector)
+
+    def download(self, name):
+        """Presses Download, and returns the data that the browser has saved under that name."""
+        path = pathlib.Path(self.driver.profile, name)
+        self.click("Download")
+        remora.wait_for(lambda: f"{name} was not saved:\n{self.text()}", lambda: path.exists() and not list(path.parent.glob("*.crdownload")))
+        data = path.read_bytes()
+        path.unlink()
+        return data
+
+    def forgive(self, text):
+        """The console must have only complaints with this text, such as the status of a request that was meant to fail."""
+        others = [entry for entry in self.driver.get_log("browser") if entry["level"] in ("SEVERE", "WARNING") and text not in entry["message"]]
+        assert not others, f"the browser's console has {others}"
+
+    def save_picture(self, name):
+        """Only if REMORA_PICTURES names a directory."""
+        if "REMORA_PICTURES" in os.environ:
+            self.driver.save_screenshot(os.path.join(os.environ["REMORA_PICTURES"], f"{name}.png"))

@@ -136,7 +136,30 @@ class Guards(unittest.TestCase):
             self.assertEqual((response.status, response.body), (206, part), asked)
         self.assertEqual(visitor.ask("/file?volume=v&path=big", Range=f"bytes={len(data)}-").status, 416)
         self.assertEqual(visitor.ask("/file?volume=v&path=big", Range="bytes=0-9", If_Range='"another"').status, 200)
-        self.assertEqual(json.loads(visitor.ask("/file?volume=v&path=none").body)["error"][0], "NOTFOUND")
+
+    def test_a_file_that_cannot_be_sent_is_no_success(self):
+        """A browser would save the error."""
+        visitor = self.enter()
+        stamp = visitor.call("fs.stat", volume="v", path="page.html")["stamp"]
+        self.assertEqual(visitor.ask(f"/file?volume=v&path=page.html&stamp={stamp}").status, 200)
+        for asked, status, symbol in (("v&path=none", 404, "NOTFOUND"), ("none&path=page.html", 404, "NOTFOUND"), ("v&path=page.html&at=x", 400, "INVALID"),
+                                      ("v&path=page.html&stamp=00", 409, "STALE")):
+            response = visitor.ask(f"/file?volume={asked}")
+            self.assertEqual((response.status, json.loads(response.body)["error"][0]), (status, symbol), asked)
+
+    def test_a_poll_brings_only_what_has_changed(self):
+        visitor = self.enter()
+
+        def poll(since):
+            answer = json.loads(visitor.ask(f"/events?since={since}").body)["result"]
+            return answer["cursor"], [event["name"] for event in answer["events"]]
+
+        remora.wait_for("all sections have arrived", lambda: poll(0)[1] == ["status", "members", "transfers"])
+        cursor = poll(0)[0]
+        self.node.cli("put", "v", "-", "/polled", input=b"x")
+        remora.wait_for("the status has changed", lambda: "status" in poll(cursor)[1])
+        self.assertNotIn("members", poll(cursor)[1])
+        self.assertEqual(visitor.ask("/events?since=soon").status, 400)
 
     def test_who_says_too_much_or_stays_too_long(self):
         self.assertEqual(self.visitor.ask("/", X_Long="y" * 100_000).status, 431)
@@ -236,9 +259,7 @@ class Guards(unittest.TestCase):
         visitor = Visitor(node)
         visitor.enter(link(node)[1])
         self.assertEqual(visitor.ask("/api/cluster.status").status, 200)
-        events = visitor.ask("/events", read=False)  # somebody watches while it ends
-        self.addCleanup(events.connection.close)
-        self.assertIn(b"event: ", events.readline())
+        remora.wait_for("the status is polled", lambda: json.loads(visitor.ask("/events").body)["result"]["events"])  # somebody watches while it ends
         self.assertEqual(node.stop(), 0)
         node.start()
         self.assertEqual(visitor.ask("/api/cluster.status").status, 401)

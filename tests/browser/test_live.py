@@ -1,13 +1,10 @@
 """A whole cluster on the page: a file that reaches many nodes, nodes that die, a directory of many files; for everybody to use, and cheap."""
 # Labels: gate timed long
-import contextlib
-import http.client
+import json
 import os
 import random
-import socket
 import statistics
 import subprocess
-import threading
 import time
 import unittest
 
@@ -156,7 +153,7 @@ class Clusters(unittest.TestCase):
         page.driver.execute_script("window.scrollTo(0, document.body.scrollHeight)")
         page.see("000999", "main table")
         page.driver.execute_script("const from = document.querySelector('input'); from.value = arguments[0]; from.dispatchEvent(new Event('change'))", f"{n - 3:06}")
-        remora.wait_for(page.text, lambda: [row[0] for row in page.rows("main")] == [f"{i:06}" for i in range(n - 2, n)])
+        remora.wait_for(page.text, lambda: [row[0] for row in page.rows("main")] == [f"{i:06}" for i in range(n - 3, n)])
 
     @unittest.skipUnless(browser.NPM, "there is no npm to fetch axe-core with")
     def test_everybody_can_use_it(self):
@@ -168,10 +165,12 @@ class Clusters(unittest.TestCase):
         cluster[1].cli("volume", "create", "weights")
         for text in (b"one", b"two"):
             cluster[1].cli("put", "--force", "weights", "-", "/notes/today.txt", input=text)
+            cluster[1].cli("tag", "weights", text.decode())
         page = self.page(cluster[1], "--write")
         page.see("weights", ".volumes")
         page.driver.execute_script(axe)
-        for place, text in (("/", "weights"), ("/nodes", "storage"), ("/transfers", "No active transfers"), ("/volume/weights/notes", "today.txt"), ("/volume/weights/notes/today.txt", "replaced"), ("/commits/weights", "path")):
+        for place, text in (("/", "weights"), ("/nodes", "storage"), ("/transfers", "No active transfers"), ("/volume/weights/notes", "today.txt"), ("/volume/weights/notes/today.txt", "replaced"), ("/commits/weights", "path"),
+                            ("/compare/weights/weights%40one", "modified")):
             page.driver.execute_script("location.hash = arguments[0]", place)
             page.see(text, "main")
             for scheme, width in (("light", 1280), ("dark", 1280), ("light", 390)):
@@ -181,21 +180,17 @@ class Clusters(unittest.TestCase):
                 serious = [(rule["id"], node["html"], node["failureSummary"]) for rule in found if rule["impact"] in ("serious", "critical") for node in rule["nodes"]]
                 self.assertEqual(serious, [], f"{place} {scheme} {width}")
 
-    def watch(self, node):
-        """Ten browsers, of which each has a link of its own. Returns what ends them."""
-        streams = []
-        for _ in range(10):
-            visitor = Visitor(node)
-            visitor.enter(link(node)[1])
-            streams.append(visitor.ask("/events", read=False))
-            threading.Thread(target=self.drain, args=(streams[-1],), daemon=True).start()
-        return lambda: [stream.connection.sock.shutdown(socket.SHUT_RDWR) for stream in streams]
-
     @staticmethod
-    def drain(stream):
-        with contextlib.closing(stream.connection), stream, contextlib.suppress(OSError, http.client.HTTPException):  # it ends in the middle
-            while stream.read1(1 << 16):
-                pass
+    def watch(node):
+        """Ten browsers, of which each has a link of its own. They poll during a `with` block."""
+        def poll(stop):
+            visitor, cursor = Visitor(node), 0
+            visitor.enter(link(node)[1])
+            while not stop.is_set():
+                cursor = json.loads(visitor.ask(f"/events?since={cursor}").body)["result"]["cursor"]
+                stop.wait(1)
+
+        return remora.Threads(*[poll] * 10)
 
     @remora.full("it measures time")
     def test_ten_browsers_cost_little(self):
@@ -215,9 +210,8 @@ class Clusters(unittest.TestCase):
             return (spent() - before) / (time.monotonic() - began)
 
         alone = share(20)
-        end = self.watch(cluster[1])
-        watched = share(20)
-        end()
+        with self.watch(cluster[1]):
+            watched = share(20)
         print(f"the node takes {100 * alone:.2f} % of a core alone, {100 * watched:.2f} % with ten browsers")
         self.assertLess(watched - alone, 0.01)
 
@@ -241,9 +235,8 @@ class Clusters(unittest.TestCase):
         alone, watched = [], []
         for i in range(5):
             alone.append(fan_out(f"alone-{i}"))
-            end = self.watch(cluster[1])
-            watched.append(fan_out(f"watched-{i}"))
-            end()
+            with self.watch(cluster[1]):
+                watched.append(fan_out(f"watched-{i}"))
         print("a fan-out takes", *(f"{statistics.median(times):.2f} s ({min(times):.2f} to {max(times):.2f}) {how}"
                                    for times, how in ((alone, "alone,"), (watched, "with ten browsers"))))
         self.assertLess(statistics.median(watched), 1.05 * statistics.median(alone))

@@ -79,9 +79,9 @@ class Page(unittest.TestCase):
         self.node.cli("volume", "create", "bounded", "--quota", "16K")
         self.addCleanup(self.node.cli, "volume", "delete", "-y", "bounded")
         self.put("small", b"w", "bounded")
-        for place in (), ("bounded",):
+        for place, text in ((), "4.00 KiB of 16.0 KiB"), (("bounded",), "1 B (4.00 KiB used, 25% of its quota of 16.0 KiB)"):
             self.page.open(link(self.node, *place)[0])
-            self.page.see("1 B (25% of its quota of 16.0 KiB)", "main")
+            self.page.see(text, "main")
 
     def test_the_space_of_a_tag_is_named(self):
         self.node.cli("volume", "create", "spacious")
@@ -209,9 +209,9 @@ class Page(unittest.TestCase):
             const ask = window.fetch;
             window.fetch = async (url, options) => {
               const answer = await ask(url, options);
-              if (!/^file[?].*at=/.test(url)) return answer;
+              if (!url.startsWith("file?") || window.letCome !== undefined) return answer;
               const data = await answer.arrayBuffer();
-              return { headers: answer.headers, arrayBuffer: () => new Promise((come) => { window.letCome = () => come(data); }) };
+              return { ok: true, arrayBuffer: () => new Promise((come) => { window.letCome = () => come(data); }) };
             };
             document.querySelectorAll(".file table button")[1].click()""")
         remora.wait_for("the first version is on its way", lambda: page.driver.execute_script("return window.letCome !== undefined"))

@@ -71,8 +71,20 @@ class BehindNginx(unittest.TestCase):
             node.cli("put", "models", "-", "/later.txt", input=b"pushed by an event")
             browser.click("later.txt")
             browser.see("pushed by an event")
+            self.assertEqual(browser.download("later.txt"), b"pushed by an event")
             (cookie,) = browser.driver.get_cookies()
             self.assertEqual((cookie["path"], cookie["secure"], cookie["httpOnly"]), ("/tools/remora/", True, True))
+
+            node.cli("rm", "models", "/later.txt")
+            browser.paste(link(node, "--write")[0])
+            browser.click("Restore")
+            browser.see("The version was restored")
+            self.assertEqual(node.cli("cat", "models", "/later.txt").stdout, b"pushed by an event")
+
+            node.stop()  # nginx now answers with a page of its own.
+            browser.see("The node is not responding", "#state")
+            browser.open("about:blank")
+            browser.forgive("502")
 
     def test_a_proxy_that_rewrites_path_and_host(self):
         self.use(REWRITING)

@@ -67,9 +67,8 @@ void node_http_request_reply(struct node_http_request *request, unsigned status,
 void node_http_request_reply_static(struct node_http_request *request, unsigned status, const void *body,
                                     size_t n);
 
-#define NODE_HTTP_ENDLESS UINT64_MAX
 /* read fills in at most n bytes from position `at` of the body, and returns how many; 0: there are none now, and it
- * is called again after node_http_request_wake; -1: the body cannot go on (or, if it is endless, ends). */
+ * is called again after node_http_request_wake; -1: the body cannot go on. */
 typedef ssize_t (*node_http_read)(void *context, uint64_t at, char *buffer, size_t n);
 void node_http_request_stream(struct node_http_request *request, unsigned status, uint64_t size,
                               node_http_read read, void *context);

@@ -180,9 +180,7 @@ void node_http_request_stream(struct node_http_request *request, unsigned status
     request->read = read;
     request->read_context = context;
     set_life(request, UINT64_MAX);
-    respond(request, status,
-            MHD_create_response_from_callback(size == NODE_HTTP_ENDLESS ? MHD_SIZE_UNKNOWN : size, BLOCK_SIZE,
-                                              on_read, request, NULL));
+    respond(request, status, MHD_create_response_from_callback(size, BLOCK_SIZE, on_read, request, NULL));
 }
 
 void node_http_request_wake(struct node_http_request *request)

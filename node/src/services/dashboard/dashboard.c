@@ -26,10 +26,11 @@ static const struct node_http_limits LIMITS = {
 static void on_tick(void *context)
 {
     struct node_dashboard *dashboard = context;
-    size_t busy = dashboard->streams_n;
+    size_t busy = 0;
     dashboard_links_end_old(&dashboard->links);
     REPLICA_LIST_EACH (struct dashboard_visitor, visitor, &dashboard->visitors, link) {
-        dashboard_events_tick(visitor);
+        if (dashboard_events_tick(visitor))
+            busy++;
         busy += dashboard_views_end_old(visitor);
     }
     node_loop_timer_set(dashboard->tick, busy > 0 ? node_now_ms() + TICK_MS : UINT64_MAX);

@@ -1,10 +1,14 @@
 /* A file of a volume, or a part of it, as bytes to be saved. They are read piece by piece as the browser takes them, in
- * a view of their own, so that they are of one version; what this node does not have comes from others meanwhile. */
+ * a view of their own, so that they are of one version; what this node does not have comes from others meanwhile.
+ *
+ * A browser saves the body of any successful response. So errors have a status of HTTP here, and the response begins only
+ * when its first piece has been read. */
 #include "services/dashboard/guard.h"
 #include "services/dashboard/inside.h"
 
 #include "replica/path.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,7 +24,9 @@ struct download {
     struct dashboard_opening *opening; /* NULL: none is under way */
     uint64_t call;                     /* 0: likewise */
     struct replica_id view;            /* zero: none is open */
-    uint64_t from, size;               /* what is asked for of it */
+    uint64_t file_size;
+    char etag[64];
+    uint64_t from, size; /* what is asked for of it */
     struct replica_buffer piece;
     uint64_t piece_at; /* where that begins, counted from `from` */
     bool failed;
@@ -39,11 +45,38 @@ static void ask(struct download *download, const char *method, uint64_t offset, 
     download->call = dashboard_visitor_ask(download->visitor, method, params, answer, download);
 }
 
+static void refuse_download(const struct download *download, const struct dashboard_answer *error)
+{
+    unsigned status = 503;
+
+    if (dashboard_calls_failed_with(error, "NOTFOUND"))
+        status = 404;
+    else if (dashboard_calls_failed_with(error, "DENIED"))
+        status = 403;
+    else if (dashboard_calls_failed_with(error, "INVALID"))
+        status = 400;
+    dashboard_serve_json(download->request, status, error);
+}
+
+static void refuse_unavailable(const struct download *download)
+{
+    dashboard_serve_refusal(download->request, 503, "UNAVAILABLE", "the node is not available; try again");
+}
+
 /* Bytes */
 
-static void on_piece(void *context, const struct dashboard_answer *answer)
+static void ask_piece(struct download *download, uint64_t at, dashboard_answer_fn answer)
 {
-    struct download *download = context;
+    assert(at < download->size);
+    const uint64_t left = download->size - at;
+
+    download->piece_at = at;
+    replica_buffer_clear(&download->piece);
+    ask(download, "fs.read", download->from + at, left < PIECE_SIZE ? left : PIECE_SIZE, answer);
+}
+
+static void take_piece(struct download *download, const struct dashboard_answer *answer)
+{
     struct replica_pack_reader value;
     const uint8_t *data = NULL;
     size_t n = 0;
@@ -52,13 +85,19 @@ static void on_piece(void *context, const struct dashboard_answer *answer)
         replica_pack_read_bin(&value, PIECE_SIZE, &data, &n);
     replica_buffer_clear(&download->piece);
     download->failed = n == 0 || replica_buffer_append(&download->piece, data, n) != 0;
+}
+
+static void on_piece(void *context, const struct dashboard_answer *answer)
+{
+    struct download *download = context;
+
+    take_piece(download, answer);
     node_http_request_wake(download->request);
 }
 
 static ssize_t read_file(void *context, uint64_t at, char *buffer, size_t n)
 {
     struct download *download = context;
-    uint64_t left;
     if (download->failed) /* the connection ends early, so that nobody takes a part for the whole */
         return -1;
     if (at >= download->piece_at && at - download->piece_at < download->piece.size) {
@@ -69,16 +108,13 @@ static ssize_t read_file(void *context, uint64_t at, char *buffer, size_t n)
     }
     if (download->call != 0)
         return 0;
-    left = download->size - at;
-    download->piece_at = at;
-    replica_buffer_clear(&download->piece);
-    ask(download, "fs.read", download->from + at, left < PIECE_SIZE ? left : PIECE_SIZE, on_piece);
+    ask_piece(download, at, on_piece);
     return download->call != 0 ? 0 : -1;
 }
 
 /* What is asked for */
 
-static void set_headers(struct download *download, const char *version)
+static void set_headers(struct download *download)
 {
     struct replica_buffer disposition;
     size_t name = download->path_n;
@@ -90,37 +126,68 @@ static void set_headers(struct download *download, const char *version)
     node_http_request_set(download->request, "Content-Disposition",
                           disposition.failed ? "attachment" : (const char *)disposition.data);
     node_http_request_set(download->request, "Accept-Ranges", "bytes");
-    node_http_request_set(download->request, "ETag", version);
+    node_http_request_set(download->request, "ETag", download->etag);
     replica_buffer_close(&disposition);
 }
 
-static void send_file(struct download *download, uint64_t size, const char *version)
+static void on_first_piece(void *context, const struct dashboard_answer *answer)
+{
+    struct download *download = context;
+    unsigned status = 200;
+    char range[80];
+
+    take_piece(download, answer);
+    if (answer->symbol != NULL) {
+        refuse_download(download, answer);
+        return;
+    }
+
+    set_headers(download);
+    if (download->size < download->file_size) {
+        snprintf(range, sizeof range, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, download->from,
+                 download->from + download->size - 1, download->file_size);
+        node_http_request_set(download->request, "Content-Range", range);
+        status = 206;
+    }
+    node_http_request_stream(download->request, status, download->size, read_file, download);
+}
+
+static void send_file(struct download *download)
 {
     struct node_http_request *request = download->request;
     const char *range = node_http_request_header(request, "Range"),
                *fits = node_http_request_header(request, "If-Range");
-    struct replica_buffer nothing;
     char text[80];
-    replica_buffer_init(&nothing);
-    download->size = size;
-    set_headers(download, version);
-    if (size == 0) {
-        node_http_request_reply(request, 200, &nothing);
+
+    download->size = download->file_size;
+    if (download->size == 0) {
+        set_headers(download);
+        node_http_request_reply_static(request, 200, "", 0);
         return;
     }
-    if (range != NULL && (fits == NULL || strcmp(fits, version) == 0) &&
-        !node_http_range_parse(range, size, &download->from, &download->size)) {
-        snprintf(text, sizeof text, "bytes */%" PRIu64, size);
+
+    if (range != NULL && (fits == NULL || strcmp(fits, download->etag) == 0) &&
+        !node_http_range_parse(range, download->file_size, &download->from, &download->size)) {
+        snprintf(text, sizeof text, "bytes */%" PRIu64, download->file_size);
         node_http_request_set(request, "Content-Range", text);
-        node_http_request_reply(request, 416, &nothing);
+        node_http_request_reply_static(request, 416, "", 0);
         return;
     }
-    if (download->size < size) {
-        snprintf(text, sizeof text, "bytes %" PRIu64 "-%" PRIu64 "/%" PRIu64, download->from,
-                 download->from + download->size - 1, size);
-        node_http_request_set(request, "Content-Range", text);
-    }
-    node_http_request_stream(request, download->size < size ? 206 : 200, download->size, read_file, download);
+
+    ask_piece(download, 0, on_first_piece);
+    if (download->call == 0)
+        refuse_unavailable(download);
+}
+
+/* The dashboard passes the stamp of the entry that it shows, because a path or a tag may lead to another file by now. */
+static bool is_expected(const struct download *download, const char *stamp, size_t stamp_n)
+{
+    const char *expected;
+    size_t n;
+
+    if (!node_http_request_argument(download->request, "stamp", &expected, &n))
+        return true;
+    return replica_bytes_compare(expected, n, stamp, stamp_n) == 0;
 }
 
 static void on_entry(void *context, const struct dashboard_answer *answer)
@@ -129,25 +196,28 @@ static void on_entry(void *context, const struct dashboard_answer *answer)
     struct replica_pack_reader value;
     const char *kind = "", *stamp = "";
     size_t kind_n = 0, stamp_n = 0;
-    uint64_t size = 0;
-    char version[64];
     download->call = 0;
     if (answer->symbol != NULL) {
-        dashboard_serve_answer(download->request, answer);
+        refuse_download(download, answer);
         return;
     }
     if (replica_pack_find(&answer->result, "kind", &value))
         replica_pack_read_str(&value, 16, &kind, &kind_n);
     if (replica_pack_find(&answer->result, "size", &value))
-        replica_pack_read_uint(&value, UINT64_MAX, &size);
+        replica_pack_read_uint(&value, UINT64_MAX, &download->file_size);
     if (replica_pack_find(&answer->result, "stamp", &value))
         replica_pack_read_str(&value, 48, &stamp, &stamp_n);
     if (kind_n != 4 || memcmp(kind, "file", 4) != 0) {
         dashboard_serve_refusal(download->request, 400, "INVALID", "only a regular file can be read");
         return;
     }
-    snprintf(version, sizeof version, "\"%.*s\"", (int)stamp_n, stamp);
-    send_file(download, size, version);
+    if (!is_expected(download, stamp, stamp_n)) {
+        dashboard_serve_refusal(download->request, 409, "STALE",
+                                "the file has changed; reload the dashboard");
+        return;
+    }
+    snprintf(download->etag, sizeof download->etag, "\"%.*s\"", (int)stamp_n, stamp);
+    send_file(download);
 }
 
 static void on_opened(void *context, const struct dashboard_answer *error, const struct replica_id *view)
@@ -155,14 +225,13 @@ static void on_opened(void *context, const struct dashboard_answer *error, const
     struct download *download = context;
     download->opening = NULL;
     if (error != NULL) {
-        dashboard_serve_answer(download->request, error);
+        refuse_download(download, error);
         return;
     }
     download->view = *view;
     ask(download, "fs.stat", 0, 0, on_entry);
     if (download->call == 0)
-        dashboard_serve_refusal(download->request, 503, "UNAVAILABLE",
-                                "the node is not available; try again");
+        refuse_unavailable(download);
 }
 
 static void on_over(void *context)
@@ -179,7 +248,7 @@ void dashboard_file_serve(struct dashboard_visitor *visitor, struct node_http_re
 {
     char volume[VERSION_WORD_MAX + 1];
     struct download *download;
-    if (!dashboard_serve_volume_of(request, volume))
+    if (!dashboard_serve_volume_of(request, "volume", volume))
         return;
     download = calloc(1, sizeof *download);
     if (download != NULL)
@@ -200,5 +269,5 @@ void dashboard_file_serve(struct dashboard_visitor *visitor, struct node_http_re
     download->opening =
         dashboard_views_open(download->visitor, volume, DASHBOARD_VIEW_NEWEST, on_opened, download);
     if (download->opening == NULL)
-        dashboard_serve_refusal(request, 503, "UNAVAILABLE", "the node is not available; try again");
+        refuse_unavailable(download);
 }

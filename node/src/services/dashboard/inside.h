@@ -18,15 +18,14 @@ struct node_dashboard {
     struct node_loop *loop;
     struct node_dashboard_options options;
     char *address;
-    struct node_public_url public_url; /* all parts are empty if there is none */
-    char cookie[DASHBOARD_COOKIE_NAME];
+    struct node_public_url public_url;  /* all parts are empty if there is none */
+    char cookie[DASHBOARD_COOKIE_NAME]; /* what the names of its cookies begin with */
     struct node_http *http;
     struct dashboard_links links;
     struct replica_list visitors;
     struct node_timer *tick;
     bool ticking;
     bool ending;
-    size_t streams_n; /* of events, of all visitors */
 };
 
 /* All links that lend the same rights are one visitor: they share its connection, views and events. A connection takes on
@@ -69,15 +68,21 @@ void dashboard_serve_refusal(struct node_http_request *request, unsigned status,
 /* An answer of the API as it is: {"result": …} or {"error": …}. The page tells people what it says, so both are
  * successes of HTTP. */
 void dashboard_serve_answer(struct node_http_request *request, const struct dashboard_answer *answer);
+/* The same with a status of HTTP. */
+void dashboard_serve_json(struct node_http_request *request, unsigned status,
+                          const struct dashboard_answer *answer);
 void dashboard_serve_pack(struct replica_buffer *out, const struct dashboard_answer *answer);
 
-/* The argument `volume`. False: it is missing, and the request is answered. */
-bool dashboard_serve_volume_of(struct node_http_request *request, char ret_volume[VERSION_WORD_MAX + 1]);
+/* Reads the argument `name`, which is a volume or a version. False: it is missing or invalid, and the request is answered. */
+bool dashboard_serve_volume_of(struct node_http_request *request, const char *name,
+                               char ret_volume[VERSION_WORD_MAX + 1]);
+/* Leaves *ret_value as it is if the argument is missing. False: it is invalid, and the request is answered. */
+bool dashboard_serve_number_of(struct node_http_request *request, const char *name, uint64_t *ret_value);
 
 /* methods.c: GET /api/METHOD?… */
 void dashboard_methods_serve(struct dashboard_visitor *visitor, struct node_http_request *request,
                              const char *method);
-/* file.c: GET /file?volume=…&path=…[&at=…] */
+/* file.c: GET /file?volume=…&path=…[&at=…][&stamp=…] */
 void dashboard_file_serve(struct dashboard_visitor *visitor, struct node_http_request *request);
 /* restore.c: POST /restore?volume=…&path=…&at=… */
 void dashboard_restore_serve(struct dashboard_visitor *visitor, struct node_http_request *request);

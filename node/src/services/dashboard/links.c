@@ -83,12 +83,3 @@ struct dashboard_link *dashboard_links_find(struct dashboard_links *links, const
     }
     return found;
 }
-
-bool dashboard_links_has(struct dashboard_links *links, uint64_t number)
-{
-    uint64_t now_ms = node_now_ms();
-    for (size_t i = 0; i < DASHBOARD_LINKS_MAX; i++)
-        if (links->all[i].visitor != NULL && links->all[i].number == number)
-            return links->all[i].ends_ms > now_ms;
-    return false;
-}

@@ -31,7 +31,6 @@ int dashboard_links_add(struct dashboard_links *links, struct dashboard_visitor 
                         char ret_secret[DASHBOARD_SECRET_TEXT]);
 /* NULL: nobody was given that secret, or its link has ended. Takes as long whatever the secret is. */
 struct dashboard_link *dashboard_links_find(struct dashboard_links *links, const char *secret);
-bool dashboard_links_has(struct dashboard_links *links, uint64_t number);
 void dashboard_links_end(struct dashboard_link *link);
 void dashboard_links_end_old(struct dashboard_links *links);
 void dashboard_links_close(struct dashboard_links *links);

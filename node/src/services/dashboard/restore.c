@@ -1,7 +1,8 @@
 /* What a volume had before comes back: an earlier version of a file, or a directory that was removed. It is what `remora
  * cp --at` and `remora restore` do:
  *
- *   a view is opened ──on_opened──▸ it is changed ──on_changed──▸ it is committed ──on_committed──▸ the browser is answered
+ *   a view is opened ──on_opened──▸ the parent is looked up ──on_parent──▸ it is created if it is missing ──on_parent_made──▸
+ *   the path is restored ──on_changed──▸ the view is committed ──on_committed──▸ the browser is answered
  *
  * If the browser goes before the view is open, nothing happens. Later the rest follows all the same, and nobody is answered. */
 #include "services/dashboard/inside.h"
@@ -51,6 +52,15 @@ static void fail(struct restoring *restoring)
     end(restoring);
 }
 
+static void ask_in_view(struct restoring *restoring, const char *method, const struct field *params,
+                        dashboard_answer_fn answer)
+{
+    const struct field *in_view = FIELDS(field_id("view", restoring->view.bytes), field_group(params));
+
+    if (dashboard_visitor_ask(restoring->visitor, method, in_view, answer, restoring) == 0)
+        fail(restoring);
+}
+
 static void on_committed(void *context, const struct dashboard_answer *answer)
 {
     finish(context, answer);
@@ -65,10 +75,52 @@ static void on_changed(void *context, const struct dashboard_answer *answer)
         return;
     }
     snprintf(message, sizeof message, "restore /%.*s", (int)restoring->path_n, restoring->path);
-    const struct field *params =
-        FIELDS(field_text("default_message", message), field_id("view", restoring->view.bytes));
-    if (dashboard_visitor_ask(restoring->visitor, "view.commit", params, on_committed, restoring) == 0)
-        fail(restoring);
+    ask_in_view(restoring, "view.commit", FIELDS(field_text("default_message", message)), on_committed);
+}
+
+static void restore_path(struct restoring *restoring)
+{
+    const struct field at = field_chars("at", restoring->at, restoring->at_n);
+    const char *path = restoring->path;
+    const size_t n = restoring->path_n;
+
+    if (restoring->directory)
+        ask_in_view(restoring, "fs.restore", FIELDS(at, field_chars("path", path, n)), on_changed);
+    else
+        ask_in_view(restoring, "fs.copy",
+                    FIELDS(at, field_chars("from", path, n), field_chars("to", path, n)), on_changed);
+}
+
+/* The param `path` for the parent directory. */
+static struct field parent_field(const struct restoring *restoring)
+{
+    size_t n = restoring->path_n;
+
+    while (n > 0 && restoring->path[n - 1] != '/')
+        n--;
+    if (n > 0)
+        n--;
+    return field_chars("path", restoring->path, n);
+}
+
+static void on_parent_made(void *context, const struct dashboard_answer *answer)
+{
+    if (answer->symbol != NULL)
+        finish(context, answer);
+    else
+        restore_path(context);
+}
+
+static void on_parent(void *context, const struct dashboard_answer *answer)
+{
+    struct restoring *restoring = context;
+
+    /* If the parent is unusable for another reason, the restore itself reports that. */
+    if (dashboard_calls_failed_with(answer, "NOTFOUND"))
+        ask_in_view(restoring, "fs.mkdir", FIELDS(parent_field(restoring), field_bool("parents", true)),
+                    on_parent_made);
+    else
+        restore_path(restoring);
 }
 
 static void on_opened(void *context, const struct dashboard_answer *error, const struct replica_id *view)
@@ -80,13 +132,7 @@ static void on_opened(void *context, const struct dashboard_answer *error, const
         return;
     }
     restoring->view = *view;
-    const struct field *params =
-        FIELDS(field_id("view", view->bytes), field_chars("at", restoring->at, restoring->at_n),
-               field_chars(restoring->directory ? "path" : "from", restoring->path, restoring->path_n),
-               field_if(!restoring->directory, field_chars("to", restoring->path, restoring->path_n)));
-    if (dashboard_visitor_ask(restoring->visitor, restoring->directory ? "fs.restore" : "fs.copy", params,
-                              on_changed, restoring) == 0)
-        fail(restoring);
+    ask_in_view(restoring, "fs.stat", FIELDS(parent_field(restoring)), on_parent);
 }
 
 /* The browser has gone. */
@@ -118,7 +164,7 @@ void dashboard_restore_serve(struct dashboard_visitor *visitor, struct node_http
     struct restoring *restoring;
     const char *text;
     size_t n;
-    if (!dashboard_serve_volume_of(request, volume))
+    if (!dashboard_serve_volume_of(request, "volume", volume))
         return;
     if (visitor->who.caller.reads) {
         dashboard_serve_refusal(

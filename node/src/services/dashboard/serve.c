@@ -37,8 +37,8 @@ void dashboard_serve_pack(struct replica_buffer *out, const struct dashboard_ans
     replica_buffer_append(out, "}", 1);
 }
 
-static void reply_json(struct node_http_request *request, unsigned status,
-                       const struct dashboard_answer *answer)
+void dashboard_serve_json(struct node_http_request *request, unsigned status,
+                          const struct dashboard_answer *answer)
 {
     struct replica_buffer body;
     replica_buffer_init(&body);
@@ -49,7 +49,7 @@ static void reply_json(struct node_http_request *request, unsigned status,
 
 void dashboard_serve_answer(struct node_http_request *request, const struct dashboard_answer *answer)
 {
-    reply_json(request, 200, answer);
+    dashboard_serve_json(request, 200, answer);
 }
 
 void dashboard_serve_refusal(struct node_http_request *request, unsigned status, const char *symbol,
@@ -57,21 +57,53 @@ void dashboard_serve_refusal(struct node_http_request *request, unsigned status,
 {
     const struct dashboard_answer answer = {
         .symbol = symbol, .symbol_n = strlen(symbol), .text = text, .text_n = strlen(text)};
-    reply_json(request, status, &answer);
+    dashboard_serve_json(request, status, &answer);
 }
 
-bool dashboard_serve_volume_of(struct node_http_request *request, char ret_volume[VERSION_WORD_MAX + 1])
+bool dashboard_serve_volume_of(struct node_http_request *request, const char *name,
+                               char ret_volume[VERSION_WORD_MAX + 1])
 {
+    char message[128];
     const char *text;
     size_t n;
-    if (!node_http_request_argument(request, "volume", &text, &n) || !version_word_is_valid(text, n)) {
-        dashboard_serve_refusal(request, 400, "INVALID",
-                                "`volume` is missing, or is not a valid volume name");
+
+    if (!node_http_request_argument(request, name, &text, &n) || !version_word_is_valid(text, n)) {
+        snprintf(message, sizeof message, "`%s` is missing, or is not a valid name of a volume or a version",
+                 name);
+        dashboard_serve_refusal(request, 400, "INVALID", message);
         return false;
     }
+
     memcpy(ret_volume, text, n);
     ret_volume[n] = '\0';
     return true;
+}
+
+static bool read_number(const char *text, size_t n, uint64_t *ret_value)
+{
+    uint64_t value = 0;
+
+    if (n == 0)
+        return false;
+    for (size_t i = 0; i < n; i++) {
+        if (text[i] < '0' || text[i] > '9' || value > (UINT64_MAX - 9) / 10)
+            return false;
+        value = value * 10 + (uint64_t)(text[i] - '0');
+    }
+
+    *ret_value = value;
+    return true;
+}
+
+bool dashboard_serve_number_of(struct node_http_request *request, const char *name, uint64_t *ret_value)
+{
+    const char *text;
+    size_t n;
+
+    if (!node_http_request_argument(request, name, &text, &n) || read_number(text, n, ret_value))
+        return true;
+    dashboard_serve_refusal(request, 400, "INVALID", "a numeric argument is not a valid number");
+    return false;
 }
 
 /* Requests */
@@ -109,11 +141,34 @@ static bool has_direct_origin(struct node_http_request *request, const char *hos
                                 is_change(request));
 }
 
-/* The link */
+/* The link
+ *
+ * All tabs of a browser share its cookies. It therefore has one cookie for a link that may write, and one for a read-only
+ * link, so that neither replaces the other. A tab that was opened with a read-only link says so in each request. */
+
+#define WRITING_SUFFIX   "-w"
+#define READ_ONLY_SUFFIX "-r"
+
+static struct dashboard_link *link_in_cookie(struct node_dashboard *dashboard,
+                                             struct node_http_request *request, const char *suffix)
+{
+    char name[sizeof dashboard->cookie + sizeof WRITING_SUFFIX];
+
+    snprintf(name, sizeof name, "%s%s", dashboard->cookie, suffix);
+    return dashboard_links_find(&dashboard->links, node_http_request_cookie(request, name));
+}
 
 static struct dashboard_link *link_of(struct node_dashboard *dashboard, struct node_http_request *request)
 {
-    return dashboard_links_find(&dashboard->links, node_http_request_cookie(request, dashboard->cookie));
+    struct dashboard_link *link = NULL;
+    const char *text;
+    size_t n;
+
+    if (!node_http_request_argument(request, "read_only", &text, &n))
+        link = link_in_cookie(dashboard, request, WRITING_SUFFIX);
+    if (link == NULL)
+        link = link_in_cookie(dashboard, request, READ_ONLY_SUFFIX);
+    return link;
 }
 
 /* Whether this browser has a link, and which. That it has none is no error. */
@@ -151,8 +206,9 @@ static void begin_session(struct node_dashboard *dashboard, struct node_http_req
         link = dashboard_links_find(&dashboard->links, given + strlen(BEARER));
     if (link != NULL) {
         origin = node_http_request_header(request, "Origin");
-        snprintf(cookie, sizeof cookie, "%s=%s; Path=%s/; HttpOnly; SameSite=Strict; Max-Age=%llu%s",
-                 dashboard->cookie, given + strlen(BEARER),
+        snprintf(cookie, sizeof cookie, "%s%s=%s; Path=%s/; HttpOnly; SameSite=Strict; Max-Age=%llu%s",
+                 dashboard->cookie, link->visitor->who.caller.reads ? READ_ONLY_SUFFIX : WRITING_SUFFIX,
+                 given + strlen(BEARER),
                  has_public_origin(dashboard, request) ? dashboard->public_url.prefix : "",
                  (unsigned long long)(link->ends_ms - node_now_ms()) / 1000,
                  origin != NULL && strncmp(origin, "https:", 6) == 0 ? "; Secure" : "");
@@ -221,7 +277,7 @@ static void serve_visitor(struct node_dashboard *dashboard, struct node_http_req
         dashboard_serve_refusal(request, 401, "DENIED",
                                 "the link is missing or has expired; `remora dashboard` prints a new one");
     else if (reads && strcmp(path, "/events") == 0)
-        dashboard_events_serve(link->visitor, request, link->number);
+        dashboard_events_serve(link->visitor, request);
     else if (reads && strcmp(path, "/file") == 0)
         dashboard_file_serve(link->visitor, request);
     else if (reads && strncmp(path, "/api/", 5) == 0)

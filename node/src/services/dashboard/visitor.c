@@ -70,7 +70,6 @@ void dashboard_visitor_release(struct dashboard_visitor *visitor)
     assert(visitor->holds > 0);
     if (--visitor->holds > 0)
         return;
-    assert(visitor->events.streams.n == 0); /* each of them holds the visitor */
     replica_list_remove(&visitor->dashboard->visitors, &visitor->link);
     disconnect(visitor);
     free(visitor);

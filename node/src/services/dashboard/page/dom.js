@@ -80,3 +80,35 @@ export function table(label, columns) {
   const head = h("tr", null, ...columns.map(([text, kind]) => h("th", { scope: "col", class: kind }, text)));
   return { element: h("table", { "aria-label": label }, h("thead", null, head), body), body };
 }
+
+/** The outcome of an action. It stays in view wherever the page is scrolled to, until the user dismisses it. */
+export function notice() {
+  const text = h("span", { role: "alert" });
+  const dismiss = h("button", { type: "button", onclick: () => (element.hidden = true) }, "Dismiss");
+  const element = h("div.notice", { hidden: true }, text, dismiss);
+
+  /** @param {string} level @param {string} sentence */
+  function show(level, sentence) {
+    element.hidden = false;
+    mark(element, "data-level", level);
+    sayMarked(text, sentence);
+  }
+
+  return {
+    element,
+    tell: (/** @type {string} */ sentence) => show("well", sentence),
+    fail: (/** @type {string} */ sentence) => show("bad", sentence),
+  };
+}
+
+/** A cell with a bar and a figure. */
+export function gauge() {
+  return h("td.gauge", null, h("span.bar", { "aria-hidden": "true" }, h("span")), h("span.figure"));
+}
+
+/** @param {Element} cell of `gauge` @param {number} percent */
+export function setGauge(cell, percent) {
+  const fill = /** @type {HTMLElement} */ (cell.children[0].firstElementChild);
+  fill.style.width = `${Math.min(percent, 100)}%`;
+  say(cell.children[1], `${percent} %`);
+}

@@ -1,192 +1,203 @@
-// One file: what is in it, how to get it, and what it was before.
-import { each, h, mark, say, table } from "./dom.js";
-import { statusOf } from "./health.js";
-import { address, call, read, restore } from "./node.js";
+// One file. Its description, preview and download are always of one version, which stays when the file is overwritten.
+import { h, mark, notice, say, sayMarked } from "./dom.js";
+import { place } from "./head.js";
+import { address, call, isOutage, messageOf, read, restore, symbolOf } from "./node.js";
+import { preview } from "./preview.js";
+import { onChange, Turns } from "./reload.js";
 import { bytes, shown, time } from "./text.js";
+import { currentOf, readHistory, versionList, VERSIONS_PAGE } from "./versions.js";
 
-const LOOK = 64 * 1024; // bytes of a text that are shown
-const PICTURE_MAX = 16 * 1024 * 1024;
-const HEX_MAX = 512;
-const AGAIN_MS = 2000; // between two looks at the versions of a file that is written all the time
+const COMMIT_SHOWN = 12; // digits of an ID
+const NO_HISTORY = { versions: [], more: false, partial: false };
 
-/** Pictures by their first bytes; the browser is told which, and takes nothing else for one. */
-const PICTURES = /** @type {[string, number[]][]} */ ([
-  ["image/png", [0x89, 0x50, 0x4e, 0x47]],
-  ["image/jpeg", [0xff, 0xd8, 0xff]],
-  ["image/gif", [0x47, 0x49, 0x46, 0x38]],
-  ["image/webp", [0x52, 0x49, 0x46, 0x46]],
-]);
-
-/** @param {Uint8Array} data */
-function asText(data) {
-  if (data.includes(0)) return null;
-  try {
-    return new TextDecoder("utf-8", { fatal: true }).decode(data, { stream: true }); // its last character may be cut off
-  } catch {
-    return null;
-  }
-}
-
-/** @param {Uint8Array} data */
-function asHex(data) {
-  const lines = [];
-  for (let i = 0; i < Math.min(data.length, HEX_MAX); i += 16) {
-    const part = [...data.subarray(i, i + 16)];
-    const codes = part.map((byte) => byte.toString(16).padStart(2, "0")).join(" ");
-    lines.push(`${i.toString(16).padStart(6, "0")}  ${codes.padEnd(47)}  ${part.map((byte) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : ".")).join("")}`);
-  }
-  return lines.join("\n");
+/** @param {any} entry of fs.stat */
+function describe(entry) {
+  if (entry.kind === "symlink") return `A symbolic link to ${shown(entry.target)}`;
+  if (entry.kind !== "file") return `A ${entry.kind}, which has no data`;
+  return `${bytes(entry.size)}, changed ${time(entry.mtime_ns / 1e6)}, mode ${entry.mode.toString(8).padStart(4, "0")}, owner ${entry.uid}:${entry.gid}`;
 }
 
 /**
  * @param {import("./main.js").Store} store
  * @param {string} volume
  * @param {string} path
- * @param {any} entry of fs.stat; null: there is none any more
- * @param {(path: string) => string} placeOf the address of another path's page
+ * @param {string | null} wantedAt the commit whose version is shown first; null: the current version
+ * @param {() => void} showFolder is called if the path has become a directory
+ * @returns {import("./volume.js").Part}
  */
-export function file(store, volume, path, entry, placeOf) {
+export function file(store, volume, path, wantedAt, showFolder) {
   const name = path.split("/").at(-1) ?? "";
+  const hasHistory = !volume.includes("@");
   const title = h("h2", null, h("bdi", null, shown(name)));
-  const about = h("p.quiet", { role: "status" });
-  const get = h("a.button", { download: "" }, "Download");
+  const which = h("p.which", { role: "status" });
+  const about = h("p.quiet.about");
+  const get = h("a.button", { download: "", hidden: true, onclick: download }, "Download");
   const looked = h("div.looked");
-  const versions = table("Versions", [["Time"], ["Size", "number"], ["From"], ["Status"], ["Actions", "number"]]);
-  const partial = h("p.quiet", { hidden: true }, "This node has only a part of the history. A storage node may list more versions.");
-  const history = h("section", { hidden: true }, h("h3", null, "Versions"), partial, h("div.wide", null, versions.element));
-  let pictureUrl = "";
-  let seen = statusOf(store, volume)?.last_commit_seq ?? -1;
-  let lookedAt = Date.now();
-  let looks = 0; // the newest counts, whichever is answered first
-  let lists = 0;
+  const outcome = notice();
+  const list = versionList({ preview: choose, restore: store.writes ? bringBack : null, more: showEarlier });
+  const reloads = new Turns();
+  const previews = new Turns();
+  const downloads = new Turns();
 
-  /** Shows a version; at: the commit that wrote it, null: the newest. @param {string | null} at @param {number} size */
-  async function look(at, size) {
-    const what = { volume, path, at };
-    const mine = ++looks;
-    mark(get, "href", address("file", what));
-    get.hidden = false;
-    if (pictureUrl !== "") URL.revokeObjectURL(pictureUrl);
-    pictureUrl = "";
-    if (size === 0) {
-      looked.replaceChildren(h("p.quiet", null, "The file is empty."));
+  /** @type {{versions: any[], more: boolean, partial: boolean}} */
+  let history = NO_HISTORY;
+  let versionsWanted = VERSIONS_PAGE;
+  /** What is shown. isChosen: the user has asked for this version, and not just for the file. @type {{at: string | null, isChosen: boolean} | null} */
+  let version = null;
+  /** The data of that version, if it has any. @type {import("./node.js").Source | null} */
+  let source = null;
+
+  /** Names the version that is shown. */
+  function drawVersions() {
+    const at = version?.at ?? null;
+    const current = currentOf(history.versions);
+    list.draw(history, at);
+    if (version === null) return;
+    if (at === null) {
+      say(which, "");
       return;
     }
-    looked.replaceChildren(h("p.quiet", null, "Reading …"));
+
+    const named = `${at === current?.commit ? "The current version" : "An earlier version"}, from commit \`${at.slice(0, COMMIT_SHOWN)}\`.`;
+    sayMarked(which, current === null && history.versions.length > 0 ? `${named} This path was deleted.` : named);
+  }
+
+  function clear() {
+    previews.end();
+    version = source = null;
+    get.hidden = true;
+    say(about, "");
+    looked.replaceChildren();
+  }
+
+  /** @param {string | null} at @param {AbortSignal} turn */
+  async function readVersion(at, turn) {
+    let entry = await call("fs.stat", { volume, path, at });
+    if (turn.aborted) return null;
+    say(about, describe(entry));
+
+    // The history does not say where an earlier link led.
+    const follows = entry.kind === "symlink" && (at === null || at === currentOf(history.versions)?.commit);
+    if (follows) entry = await call("fs.stat", { volume, path, follow: true });
+    if (follows && entry.kind !== "file") return h("p", null, h("a", { href: place(volume, entry.path) }, `Open /${shown(entry.path)}`));
+    if (turn.aborted || entry.kind !== "file") return null;
+
+    source = { volume, path, at: follows ? null : at, stamp: entry.stamp };
+    mark(get, "href", address("file", { ...source }));
+    get.hidden = false;
+    return preview(source, name, entry.size, turn);
+  }
+
+  /** @param {string | null} at null: whatever the path has in the view @param {boolean} isChosen */
+  async function show(at, isChosen) {
+    clear();
+    const turn = previews.begin();
+    version = { at, isChosen };
+    drawVersions();
+    looked.append(h("p.quiet", null, "Reading …"));
+
+    const content = await readVersion(at, turn).catch((problem) => h("p.problem", null, messageOf(problem)));
+    if (!turn.aborted) looked.replaceChildren(content ?? "");
+  }
+
+  /** @param {string} at */
+  function choose(at) {
+    show(at, true);
+    window.scrollTo(0, 0);
+  }
+
+  function showAbsence() {
+    clear();
+    if (!hasHistory) say(which, "This path does not exist in this version.");
+    else if (history.versions.length === 0) say(which, "This path does not exist, and has no earlier versions.");
+    else say(which, "This path was deleted. The history has these versions:");
+  }
+
+  async function findEntry() {
     try {
-      let data = await read(what, LOOK);
-      const picture = PICTURES.find(([, first]) => first.every((byte, i) => data[i] === byte));
-      const isPicture = picture !== undefined && size <= PICTURE_MAX;
-      if (isPicture && data.length < size && mine === looks) data = await read(what, size);
-      if (mine !== looks) return;
-      const text = asText(data);
-      if (isPicture) {
-        pictureUrl = URL.createObjectURL(new Blob([data], { type: picture[0] }));
-        looked.replaceChildren(h("img", { src: pictureUrl, alt: `Preview of ${shown(name)}` }));
-      } else {
-        const rest = text === null ? HEX_MAX : LOOK;
-        looked.replaceChildren(h("pre", { tabindex: "0", "aria-label": "Content" }, text ?? asHex(data)));
-        if (size > rest) looked.append(h("p.quiet", null, `The first ${bytes(rest)} of ${bytes(size)}.`));
-      }
+      return await call("fs.stat", { volume, path, known: hasHistory });
     } catch (problem) {
-      if (mine === looks) looked.replaceChildren(h("p.problem", null, /** @type {Error} */ (problem).message));
+      if (["NOTFOUND", "NOTDIR"].includes(symbolOf(problem))) return null;
+      throw problem;
     }
   }
 
-  /** @param {any} version @param {boolean} current */
-  function fate(version, current) {
-    if (version.deleted) return "removed";
-    if (version.lost) return "lost a conflict";
-    return current ? "current" : version.same ? "same data as before" : "replaced";
+  /** Looks at what the path has now. */
+  async function reload() {
+    const turn = reloads.begin();
+    try {
+      const entry = await findEntry();
+      const found = hasHistory ? await readHistory(volume, path, versionsWanted) : NO_HISTORY;
+      if (turn.aborted) return;
+      history = found;
+
+      if (version?.isChosen) drawVersions();
+      else if (entry === null) showAbsence();
+      else if (entry.kind === "directory") showFolder();
+      else if (version === null) show(currentOf(history.versions)?.commit ?? null, false);
+    } catch (problem) {
+      if (turn.aborted || (isOutage(problem) && version !== null)) return; // The status line tells of an outage.
+      clear();
+      history = NO_HISTORY;
+      sayMarked(which, messageOf(problem));
+    }
+    drawVersions();
+  }
+
+  function showEarlier() {
+    versionsWanted += VERSIONS_PAGE;
+    reload();
+  }
+
+  /** A browser does not say why a download has failed, so the first byte is tried here. @param {Event} event */
+  async function download(event) {
+    event.preventDefault();
+    const turn = downloads.begin();
+    const wanted = source;
+    try {
+      if (hasHistory) await reload();
+      if (wanted === null || version === null) throw new Error("it has been deleted");
+      await read(wanted, 1, turn);
+      h("a", { href: address("file", { ...wanted }), download: "" }).click();
+    } catch (problem) {
+      if (!turn.aborted) outcome.fail(`The file was not downloaded: ${messageOf(problem)}`);
+    }
+  }
+
+  /** The node restores a directory by the commit that removed it. @param {string} at a version of the directory */
+  function removalAfter(at) {
+    const later = history.versions.slice(0, history.versions.findIndex((one) => one.commit === at));
+    return later.filter((one) => one.deleted).at(-1)?.commit ?? at;
   }
 
   /** @param {string} at */
   async function bringBack(at) {
-    say(about, "Restoring …");
+    outcome.tell("Restoring …");
     try {
-      await restore({ volume, path, at });
-      say(about, "The version was restored as a new commit.");
-      entry = await call("fs.stat", { volume, path });
-      await Promise.all([look(null, entry.size), loadHistory()]);
+      const directory = (await call("fs.stat", { volume, path, at })).kind === "directory";
+      await restore({ volume, path, at: directory ? removalAfter(at) : at, directory });
     } catch (problem) {
-      say(about, /** @type {Error} */ (problem).message);
-    }
-  }
-
-  async function loadHistory() {
-    const mine = ++lists;
-    const answer = await call("volume.history", { name: volume, path, local: true, limit: 100 });
-    if (mine !== lists) return answer.versions;
-    const current = answer.versions.findIndex((/** @type {any} */ version) => !version.lost);
-    each(
-      versions.body,
-      answer.versions.map((/** @type {any} */ version, /** @type {number} */ i) => ({ ...version, current: i === current && !version.deleted })),
-      (/** @type {any} */ version) => `${version.commit} ${version.current}`,
-      (version) => {
-        const at = version.commit;
-        const when = time(version.time_ms);
-        const actions = version.deleted
-          ? []
-          : [
-              h("button", { type: "button", "aria-label": `Preview the version of ${when}`, onclick: () => look(version.current ? null : at, version.size) }, "Preview"),
-              store.writes && !version.current && h("button", { type: "button", "aria-label": `Restore the version of ${when}`, onclick: () => bringBack(at) }, "Restore"),
-            ];
-        return h("tr", null, h("th", { scope: "row" }, when), h("td.number", null, version.deleted ? "" : bytes(version.size)), h("td", null, shown(version.node)), h("td", null, fate(version, version.current)), h("td.actions", null, ...actions));
-      },
-      () => {},
-    );
-    partial.hidden = !answer.partial;
-    history.hidden = answer.versions.length === 0 && !answer.partial;
-    return answer.versions;
-  }
-
-  /** Shows the file that a symbolic link leads to, a way to the directory, or why the link cannot be followed. */
-  async function followLink() {
-    try {
-      const target = await call("fs.stat", { volume, path, follow: true });
-      if (target.kind === "file") await look(null, target.size);
-      else looked.replaceChildren(h("p", null, h("a", { href: placeOf(target.path) }, `Open /${shown(target.path)}`)));
-    } catch (problem) {
-      looked.replaceChildren(h("p.problem", null, /** @type {Error} */ (problem).message));
-    }
-  }
-
-  async function start() {
-    get.hidden = true;
-    if (volume.includes("@")) {
-      if (entry === null) say(about, "This path does not exist in this version."); // A version has no history.
+      outcome.fail(`The version could not be restored: ${messageOf(problem)}`);
       return;
     }
-    try {
-      const found = await loadHistory();
-      if (entry === null) say(about, found.length === 0 ? "This path does not exist, and has no earlier versions." : "This path was deleted. The history has these versions:");
-    } catch (problem) {
-      say(about, /** @type {Error} */ (problem).message);
-    }
+
+    outcome.tell("The version was restored as a new commit.");
+    clear();
+    await reload();
   }
 
-  start();
-  if (entry !== null && entry.kind === "file") {
-    say(about, `${bytes(entry.size)}, changed ${time(entry.mtime_ns / 1e6)}, mode ${entry.mode.toString(8).padStart(4, "0")}, owner ${entry.uid}:${entry.gid}`);
-    look(null, entry.size);
-  } else if (entry !== null) {
-    say(about, entry.kind === "symlink" ? `A symbolic link to ${shown(entry.target)}` : `A ${entry.kind}, which has no data`);
-    if (entry.kind === "symlink") followLink();
-  }
+  if (wantedAt !== null) version = { at: wantedAt, isChosen: true };
+  reload().then(() => {
+    if (wantedAt !== null && version?.at === wantedAt) show(wantedAt, true);
+  });
 
   return {
-    element: h("article.file", null, title, about, get, looked, history),
-    /** A new version appears in the list; what somebody reads stays. */
-    update() {
-      const applied = statusOf(store, volume)?.last_commit_seq ?? seen;
-      if (applied === seen || Date.now() - lookedAt < AGAIN_MS) return;
-      seen = applied;
-      lookedAt = Date.now();
-      loadHistory().catch(() => {}); // the node may be gone, as the head of the page says then
-    },
+    element: h("article.file", null, title, which, about, get, looked, list.element, outcome.element),
+    update: hasHistory ? onChange(store, volume, reload) : () => {},
     close() {
-      looks++;
-      if (pictureUrl !== "") URL.revokeObjectURL(pictureUrl);
+      reloads.end();
+      previews.end();
+      downloads.end();
     },
   };
 }

@@ -1,14 +1,16 @@
 // The page: which view is shown, and what all of them know of the cluster.
 import { commits } from "./commits.js";
+import { compare } from "./compare.js";
 import { h, mark, say, sayMarked } from "./dom.js";
 import { guest } from "./guest.js";
-import {refreshProblems, statusLine} from "./health.js";
+import { refreshProblems, statusLine } from "./health.js";
 import { begin, NodeError, session, watch } from "./node.js";
 import { nodes } from "./nodes.js";
 import { overview } from "./overview.js";
 import { space } from "./space.js";
 import { tags } from "./tags.js";
 import { decode, encode } from "./text.js";
+import { Trail } from "./trail.js";
 import { transfers } from "./transfers.js";
 import { volume } from "./volume.js";
 
@@ -23,21 +25,19 @@ import { volume } from "./volume.js";
  * @property {boolean} writes whether this link may restore files
  * @property {{at: number, received: number, sent: number}[]} traffic one a second, the newest last
  */
-/** @typedef {{title: string, element: HTMLElement, update: () => void, close?: () => void}} View */
+/**
+ * @typedef {object} View
+ * @property {string} title
+ * @property {HTMLElement} element
+ * @property {() => void} update is called about once a second, while the view is shown
+ * @property {() => void} [close] ends what the view has under way. A view without it is kept for the Back button.
+ */
 
 const TRAFFIC_KEPT = 300;
 const AGAIN_MS = 2000; // between two tries to reach the node
 
 /** @type {Store} */
-const store = {
-    status : null,
-    members : [],
-    problems : null,
-    transfers : undefined,
-    now : () => Date.now() + skew,
-    writes : false,
-    traffic : []
-};
+const store = { status: null, members: [], problems: null, transfers: undefined, now: () => Date.now() + skew, writes: false, traffic: [] };
 let skew = 0;
 /** @type {"live" | "broken" | "over"} */
 let stream = "broken";
@@ -49,6 +49,7 @@ let secret = ""; // of a link that the node has not answered to yet
 let stop = null;
 /** @type {View | null} */
 let view = null;
+const trail = new Trail();
 
 const main = /** @type {HTMLElement} */ (document.getElementById("main"));
 const state = /** @type {HTMLElement} */ (document.getElementById("state"));
@@ -63,49 +64,56 @@ function show(next) {
   next.update();
 }
 
-/** "#/volume/NAME/path" */
+/** @param {string} place @param {string[]} words the other parts of the address @param {URLSearchParams} options */
+function makeView(place, words, options) {
+  const [name, ...rest] = words;
+  if (place === "nodes") return nodes(store);
+  if (place === "transfers") return transfers(store);
+  if (name === undefined) return overview(store);
+  if (place === "volume") return volume(store, name, rest.join("/"), options.get("at"));
+  if (place === "commits") return commits(store, name);
+  if (place === "compare") return compare(store, name, rest[0]);
+  if (place === "space") return space(store, name);
+  if (place === "tags") return tags(store, name);
+  return overview(store);
+}
+
+/** Shows the view of the address, such as "#/volume/NAME/path?at=COMMIT". */
 function route() {
-  const [, place = "", ...rest] = location.hash.replace(/^#/, "").split("/");
+  const [path, options] = location.hash.slice(1).split("?");
+  const [, place = "", ...words] = path.split("/");
   for (const link of nav.querySelectorAll("a")) mark(link, "aria-current", link.hash === `#/${place}` ? "page" : null);
-  if (place === "nodes") show(nodes(store));
-  else if (place === "transfers") show(transfers(store));
-  else if (place === "volume" && rest.length > 0) show(volume(store, decode(rest[0]), rest.slice(1).map(decode).join("/")));
-  else if (place === "commits" && rest.length > 0) show(commits(store, decode(rest[0])));
-  else if (place === "space" && rest.length > 0) show(space(store, decode(rest[0])));
-  else if (place === "tags" && rest.length > 0) show(tags(store, decode(rest[0])));
-  else show(overview(store));
-  window.scrollTo(0, 0);
+
+  const visit = trail.step(() => makeView(place, words.map(decode), new URLSearchParams(options)));
+  show(visit.view);
+  visit.focus?.focus({ preventScroll: true });
+  window.scrollTo(0, visit.scroll);
 }
 
 function tell() {
   const seconds = Math.round((Date.now() - heardAt) / 1000);
   let line = statusLine(store.problems);
-  if (stream !== "live")
-      line = {
-          level : "bad",
-          text : heardAt === 0 ? "The node is not responding"
-                               : "The node is not responding; this is its last known state"
-      };
-  else if (refusal !== "")
-      line = {level : "bad", text : refusal};
+  if (stream !== "live") line = { level: "bad", text: heardAt === 0 ? "The node is not responding" : "The node is not responding; this is its last known state" };
+  else if (refusal !== "") line = { level: "bad", text: refusal };
   sayMarked(state, line.text);
   mark(state, "data-level", line.level);
   mark(document.body, "data-stale", stream !== "live" && heardAt > 0 ? String(seconds > 0) : null);
 }
 
-/** @param {string} event @param {any} answer */
-function hear(event, answer) {
+/** @param {string} event @param {any} answer @param {number} at */
+function hear(event, answer, at) {
   heardAt = Date.now();
   if (event === "beat") {
     skew = answer.now_ms - Date.now();
+    if (answer.writes !== store.writes) start(); // The tab has another of the browser's links now.
+    refreshProblems(store).then(tell);
   } else if (event === "status" && answer.error) {
     refusal = answer.error[1];
   } else if (event === "status") {
     refusal = "";
     store.status = answer.result;
-    store.traffic.push({ at: heardAt, received: answer.result.received_bytes, sent: answer.result.sent_bytes });
+    store.traffic.push({ at, received: answer.result.received_bytes, sent: answer.result.sent_bytes });
     if (store.traffic.length > TRAFFIC_KEPT) store.traffic.shift();
-    refreshProblems(store).then(tell);
   } else if (event === "members" && answer.result) {
     store.members = answer.result.members;
     const self = store.members.find((member) => member.self);
@@ -114,7 +122,7 @@ function hear(event, answer) {
     store.transfers = answer.result ?? null;
   }
   tell();
-  if (store.status !== null) view?.update();
+  if (event === "beat" && store.status !== null) view?.update();
 }
 
 /** For who has no link, or one that has ended. @param {boolean} ended */
@@ -126,13 +134,14 @@ function showGuest(ended) {
   show(guest(state, ended));
 }
 
-/** The part of the address behind "#" is never sent anywhere; the secret in it is not kept there either. */
-function takeSecret() {
+/** The part of the address behind "#" is never sent anywhere; the secret in it is not kept there either.
+ * @param {string} before the place where the tab stays, unless the link names a volume */
+function takeSecret(before) {
   const given = new URLSearchParams(location.hash.slice(1));
   const link = given.get("link");
   if (link === null) return false;
   const place = given.get("volume");
-  history.replaceState(null, "", place === null ? "#/" : `#/volume/${encode(place)}`);
+  history.replaceState(null, "", place === null ? before : `#/volume/${encode(place)}`);
   secret = link;
   return true;
 }
@@ -159,15 +168,10 @@ async function start() {
     return;
   }
   stop?.();
-  Object.assign(store, {
-      status : null,
-      members : [],
-      problems : null,
-      transfers : undefined,
-      writes : link.writes,
-      traffic : []
-  }); // another link may see other things
+  // Another link may see other things.
+  Object.assign(store, { status: null, members: [], problems: null, transfers: undefined, writes: link.writes, traffic: [] });
   nav.hidden = false;
+  trail.forget();
   stop = watch(hear, (now) => {
     stream = now;
     if (now === "over") showGuest(true);
@@ -177,13 +181,19 @@ async function start() {
 }
 
 // A link that is pasted into a tab with this page changes nothing but the part behind "#".
-window.addEventListener("hashchange", () => {
-  if (takeSecret()) {
+window.addEventListener("hashchange", (event) => {
+  if (takeSecret(new URL(event.oldURL).hash || "#/")) {
     start();
   } else if (stop !== null) {
     route();
-    main.focus({ preventScroll: true });
+    if (!main.contains(document.activeElement)) main.focus({ preventScroll: true });
   }
+});
+
+// Following this link would change the address, which selects the view.
+document.querySelector(".skip")?.addEventListener("click", (event) => {
+  event.preventDefault();
+  main.focus();
 });
 
 // Arrows walk through the rows of a list, from link to link.
@@ -198,5 +208,5 @@ document.addEventListener("keydown", (event) => {
 });
 
 main.append(h("p.quiet", null, "…"));
-takeSecret();
+takeSecret("#/");
 start();

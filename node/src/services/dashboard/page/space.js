@@ -2,7 +2,7 @@
 import { h, sayMarked, table } from "./dom.js";
 import { call } from "./node.js";
 import { bytes, shown } from "./text.js";
-import { head } from "./volume.js";
+import { head } from "./head.js";
 
 const REASONS = [
   ["files", "Current files"],
@@ -45,7 +45,7 @@ function rows(place, total)
 
 /** @param {import("./main.js").Store} store @param {string} name @returns {import("./main.js").View} */
 export function space(store, name) {
-  const top = head(store, name, "space");
+  const top = head(store, name, "Space");
   const { element, body } = table("Space", [["Reason"], ["Size", "number"], ["Held by"]]);
   const bucket = table("Space in the bucket", [ [ "In the bucket" ], [ "Size", "number" ], [ "Held by" ] ]);
   const message = h("p.quiet", { role: "status" });

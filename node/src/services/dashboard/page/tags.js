@@ -1,11 +1,25 @@
 // The tags of a volume. Each links to the files of that version.
 import { each, h, say, sayMarked, table } from "./dom.js";
-import { statusOf } from "./health.js";
-import { call } from "./node.js";
+import { comparison, head, place } from "./head.js";
+import { call, isOutage, messageOf } from "./node.js";
+import { onChange, Turns } from "./reload.js";
 import { bytes, count, shown, time } from "./text.js";
-import { head, place } from "./volume.js";
 
-const AGAIN_MS = 2000; // between two listings while the volume keeps changing
+/** @param {string} name of a volume @returns {Promise<any[]>} */
+export async function readTags(name) {
+  const all = [];
+  let answer;
+  do {
+    answer = await call("tag.list", { name, local: true, after: all.at(-1)?.tag });
+    all.push(...answer.tags);
+  } while (answer.more && answer.tags.length > 0);
+  return all;
+}
+
+/** @param {string} name of a volume */
+export function noTags(name) {
+  return `This volume has no tags. \`remora tag ${name} NAME\` creates one.`;
+}
 
 /** @param {HTMLElement} element @param {any} tag */
 function updateRow(element, tag) {
@@ -17,47 +31,43 @@ function updateRow(element, tag) {
 
 /** @param {import("./main.js").Store} store @param {string} name @returns {import("./main.js").View} */
 export function tags(store, name) {
-  const top = head(store, name, "tags");
-  const { element, body } = table("Tags", [["Name"], ["Files", "number"], ["Size", "number"], ["Tagged", "number"], ["From"]]);
+  const top = head(store, name, "Tags");
+  const { element, body } = table("Tags", [["Name"], ["Files", "number"], ["Size", "number"], ["Tagged", "number"], ["From"], ["Actions", "number"]]);
   const message = h("p.quiet", { role: "status" });
-  let seen = -1; // the commits that were applied at the last listing
-  let loadedAt = 0;
-  let loading = false;
-  element.hidden = true;
+  const turns = new Turns();
 
   /** @param {any} tag */
-  function row(tag) {
-    return h("tr", null, h("th", { scope: "row" }, h("a", { href: place(`${name}@${tag.tag}`, "") }, shown(tag.tag))), h("td.number"), h("td.number"), h("td.number"), h("td"));
+  function makeRow(tag) {
+    const version = `${name}@${tag.tag}`;
+    const title = h("th", { scope: "row" }, h("a", { href: place(version, "") }, shown(tag.tag)));
+    const changes = h("a", { href: comparison(name, version), "aria-label": `Changes since ${shown(tag.tag)}` }, "Changes since");
+    return h("tr", null, title, h("td.number"), h("td.number"), h("td.number"), h("td"), h("td.actions", null, changes));
   }
 
   async function load() {
-    loading = true;
-    seen = statusOf(store, name)?.last_commit_seq ?? -1;
+    const turn = turns.begin();
     try {
-      /** @type {any[]} */
-      const all = [];
-      for (let more = true; more; ) {
-        const answer = await call("tag.list", { name, local: true, after: all.at(-1)?.tag });
-        all.push(...answer.tags);
-        more = answer.more && answer.tags.length > 0;
-      }
-      each(body, all, (tag) => tag.tag, row, updateRow);
+      const all = await readTags(name);
+      if (turn.aborted) return;
+      each(body, all, (tag) => tag.tag, makeRow, updateRow);
       element.hidden = all.length === 0;
-      sayMarked(message, all.length === 0 ? `This volume has no tags. \`remora tag ${name} NAME\` creates one.` : "");
+      sayMarked(message, all.length === 0 ? noTags(name) : "");
     } catch (problem) {
-      sayMarked(message, /** @type {Error} */ (problem).message);
+      if (turn.aborted) return;
+      if (!isOutage(problem)) element.hidden = true;
+      sayMarked(message, messageOf(problem));
     }
-    loadedAt = Date.now();
-    loading = false;
   }
 
+  const follow = onChange(store, name, load);
+  element.hidden = true;
   load();
   return {
     title: `Tags of ${name}`,
     element: h("section", null, top.element, h("div.wide", null, element), message),
     update() {
       top.update();
-      if ((statusOf(store, name)?.last_commit_seq ?? seen) !== seen && !loading && Date.now() - loadedAt > AGAIN_MS) load();
+      follow();
     },
   };
 }

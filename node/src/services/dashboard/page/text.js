@@ -12,13 +12,14 @@ export function bytes(n) {
   return `${unit === 0 || n >= 100 ? Math.round(n) : n.toFixed(n >= 10 ? 1 : 2)} ${UNITS[unit]}`;
 }
 
-/** What follows the size of a volume; "" without a quota. @param {any} volume of cluster.status or volume.info */
-export function quotaText(volume)
-{
-    if (!volume.quota)
-        return "";
-    return ` (${Math.floor((100 * volume.quota_used) / volume.quota)}% of its quota of ${
-        bytes(volume.quota)})`;
+/** @param {any} volume of cluster.status or volume.info, with a quota */
+export function quotaPercent(volume) {
+  return Math.floor((100 * volume.quota_used) / volume.quota);
+}
+
+/** The quota counts more than the size of the files, so the text has its own figure. @param {any} volume as for quotaPercent */
+export function quotaText(volume) {
+  return `${bytes(volume.quota_used)} used, ${quotaPercent(volume)}% of its quota of ${bytes(volume.quota)}`;
 }
 
 /** Bytes a second; nothing for none. @param {number} n */
@@ -35,6 +36,9 @@ export function count(n) {
 export function plural(n, thing) {
   return `${count(n)} ${thing}${n === 1 ? "" : "s"}`;
 }
+
+/** Orders names as people do: "gpu-2" before "gpu-10". */
+export const byName = new Intl.Collator("en", { numeric: true }).compare;
 
 /** How long ago, by the node's clock. @param {number} ms @param {number} now */
 export function ago(ms, now) {

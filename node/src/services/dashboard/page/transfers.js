@@ -1,5 +1,5 @@
 // Contents on their way: who feeds whom, how far each node is, and why one gets nothing.
-import { each, h, mark, marked, say, table } from "./dom.js";
+import { each, gauge, h, mark, marked, say, setGauge, table } from "./dom.js";
 import { bytes, plural, rate, shown } from "./text.js";
 
 /** Why one stands still, and what helps: in the words of `remora top` (cli/overview/model.c). @type {Record<string, [string, string]>} */
@@ -34,18 +34,6 @@ function sources(transfer) {
 /** @param {any} transfer */
 function title(transfer) {
   return transfer.path === "" ? transfer.content.slice(0, 12) : shown(transfer.path);
-}
-
-/** How full: a bar and a figure. */
-function gauge() {
-  return h("td.gauge", null, h("span.bar", { "aria-hidden": "true" }, h("span")), h("span.figure"));
-}
-
-/** @param {Element} cell @param {number} value */
-function setGauge(cell, value) {
-  const fill = /** @type {HTMLElement} */ (cell.children[0].firstElementChild);
-  fill.style.width = `${value}%`;
-  say(cell.children[1], `${value} %`);
 }
 
 /** The same contents together, those that most wait for first. @param {any} answer */

@@ -64,7 +64,7 @@ class Dashboards(unittest.TestCase):
 
     def test_alerts(self):
         names = [rule["alert"] for rule in rules()]
-        self.assertGreater(len(names), 10)
+        self.assertLessEqual({"RemoraError", "RemoraWarning", "RemoraNodeDown"}, set(names))
         self.assertEqual(len(names), len(set(names)))
         for rule in rules():
             labels = self.check(rule["expr"], rule["alert"])

@@ -1,4 +1,5 @@
 """A node judges its health once: all interfaces show the same problem, and its remedy ends it. The trial checks this for its faults too."""
+# Labels: gate
 import json
 import os
 import pathlib
@@ -9,6 +10,7 @@ import unittest
 import remora
 from diagnosis import Examiner
 from metrics import get, parse
+from mounting import FUSE
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 MIB = 1 << 20
@@ -105,6 +107,27 @@ class Health(unittest.TestCase):
             os.replace(keys[8], keys[6])
             guest.signal(signal.SIGHUP)
             examiner.expect_gone("credential_expires")
+
+    @unittest.skipUnless(FUSE, "needs FUSE")
+    def test_a_missing_mount_and_the_changes_of_a_failed_run(self) -> None:
+        cluster = remora.Cluster(1)
+        node, examiner = cluster[1], observe(cluster[1])
+        node.arguments += ["--mount", f"v:{cluster.directory}/m"]
+        with cluster:
+            remora.wait_for("the cause", lambda: "there is no volume v yet" in examiner.expect("mount_missing"))
+            node.cli("volume", "create", "v")
+            examiner.expect_gone("mount_missing")
+
+            with node.api() as program:
+                program.call("fs.write", view=(view := program.view("v", label="open")), path="g", offset=0, data=b"x", create=True)
+                self.assertEqual(alerts(node), set())
+                program.commit(view)
+
+            work = os.path.join(cluster.directory, "work")
+            node.cli("run", "-v", f"v:{work}:commit=success", "--", "sh", "-c", f"echo x >{work}/f; exit 1", check=1)
+            advice = examiner.expect("changes_left")
+            follow(node, advice, "commit", VOL="v", LABEL=re.search(r"such as v --label (\S+);", advice)[1])
+            self.assertEqual((node.cli("cat", "v", "/f").stdout, alerts(node)), (b"x\n", set()))
 
     @unittest.skipUnless(os.geteuid() == 0, "needs root, to act as another user")
     def test_a_user_sees_only_the_problems_of_the_volumes_that_it_may_read(self) -> None:

@@ -87,10 +87,3 @@ groups:
         annotations:
           summary: "{{ $labels.instance }}: was sent {{ $value | humanize }} pieces that did not match their hash"
           description: "The data was discarded and fetched from other peers. The log of that node names the sender (sends bytes that do not match their hash): check its memory and disk."
-      - alert: RemoraChangesNotCommitted
-        expr: remora_unmounted_uncommitted_views > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }}: the changes of {{ $value | humanize }} former mounts exist only on this node"
-          description: "Do not remove the machine. `remora discard` lists the changes, and `remora commit` publishes them or says why it cannot."

@@ -130,10 +130,11 @@ struct node_mount_info {
 bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info);
 /* Whether the node is about to make a mount of its own accord. One that has failed, or has no volume, does not count. */
 bool node_mounts_are_pending(const struct node_mounts *mounts);
-/* Calls `found` for each mount of the setting --mount that has not been made yet. reason: of its last failure, or "". */
-void node_mounts_each_missing(const struct node_mounts *mounts,
-                              void (*found)(void *context, const char *path, const char *reason),
-                              void *context);
+/* source: the volume's name or URL. reason: of the last failure, or "". */
+typedef void (*node_mount_missing_fn)(void *context, const char *source, const char *path,
+                                      const char *reason);
+/* Calls `found` for each mount of the setting --mount that has not been made yet. */
+void node_mounts_each_missing(const struct node_mounts *mounts, node_mount_missing_fn found, void *context);
 /* Where a view is mounted: then it may not be closed, as the mount would go on without it. NULL: nowhere, or only files
  * of it are open still. */
 const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view);

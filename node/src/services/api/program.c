@@ -118,3 +118,12 @@ int api_program_admit_call(struct api_call *call)
         "%s: this program has its share of the node's calls in progress; try again when some have ended",
         call->method->name);
 }
+
+bool api_program_has_labelled(const struct node_api *api, const struct replica_id *view)
+{
+    REPLICA_LIST_EACH (const struct api_session, session, &api->sessions, link)
+        for (size_t i = 0; i < session->labelled_n; i++)
+            if (replica_id_equal(&session->labelled[i], view))
+                return true;
+    return false;
+}

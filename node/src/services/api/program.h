@@ -18,5 +18,7 @@ int api_program_admit_call(struct api_call *call);
 void api_program_note_labelled(const struct api_call *call);
 /* The call begins (1), or stops belonging to its session (-1). */
 void api_program_count_call(const struct api_call *call, int change);
+/* Whether the program that has created that labelled view is still connected. */
+bool api_program_has_labelled(const struct node_api *api, const struct replica_id *view);
 
 #endif

@@ -172,10 +172,10 @@ bool api_view_keep_is_spent(const struct node_api *api, const struct replica_vie
 /* Reporting */
 
 /* `remora run --label` may have resumed the view. */
-bool api_view_keep_is_waiting(const struct node_api *api, const struct replica_view_info *info)
+static bool is_waiting(const struct api_call *call, const struct replica_view_info *info)
 {
     return info->dirty > 0 && api_view_keep_is_kept(info) &&
-           node_mounts_path(node_get_mounts(api_node(api)), &info->options.id) == NULL;
+           node_mounts_path(node_get_mounts(api_node(call->api)), &info->options.id) == NULL;
 }
 
 size_t api_view_keep_count(const struct api_call *call, const struct replica_id *volume)
@@ -192,7 +192,7 @@ size_t api_view_keep_count(const struct api_call *call, const struct replica_id 
         const bool is_due = (info->options.flags & REPLICA_VIEW_PRIVATE) && api_view_keep_is_due(info) &&
                             info->options.uid == call->uid &&
                             !api_view_owner_exists(call->api, &info->options.id);
-        if (is_due || (api_view_keep_is_waiting(call->api, info) && api_view_owner_allows(call, view)))
+        if (is_due || (is_waiting(call, info) && api_view_owner_allows(call, view)))
             n++;
     }
     return n;

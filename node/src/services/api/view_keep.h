@@ -24,8 +24,6 @@ void api_view_keep_await(struct api_call *call);
 bool api_view_keep_is_spent(const struct node_api *api, const struct replica_view_info *info);
 
 bool api_view_keep_is_kept(const struct replica_view_info *info);
-/* Whether a kept view has changes, and is not mounted. */
-bool api_view_keep_is_waiting(const struct node_api *api, const struct replica_view_info *info);
 /* The number of kept views of a volume that the caller may use. */
 size_t api_view_keep_count(const struct api_call *call, const struct replica_id *volume);
 

@@ -466,16 +466,15 @@ static bool is_resumed(const struct wanted *wanted)
     return false;
 }
 
-void node_mounts_each_missing(const struct node_mounts *mounts,
-                              void (*found)(void *context, const char *path, const char *reason),
-                              void *context)
+void node_mounts_each_missing(const struct node_mounts *mounts, node_mount_missing_fn found, void *context)
 {
     if (mounts == NULL || mounts->wanted == NULL)
         return;
 
     REPLICA_LIST_EACH (const struct wanted, wanted, &mounts->wanted->list, link)
         if (wanted->words != NULL && !wanted->is_done && !is_resumed(wanted))
-            found(context, wanted->path, wanted->said);
+            found(context, has_url(wanted) ? wanted->words->url : wanted->words->name, wanted->path,
+                  wanted->said);
 }
 
 static struct wanted *add_wanted(struct mount_wanted *all, const char *path)

@@ -33,9 +33,7 @@ bool node_mounts_are_pending(const struct node_mounts *mounts)
     return false;
 }
 
-void node_mounts_each_missing(const struct node_mounts *mounts,
-                              void (*found)(void *context, const char *path, const char *reason),
-                              void *context)
+void node_mounts_each_missing(const struct node_mounts *mounts, node_mount_missing_fn found, void *context)
 {
     (void)mounts;
     (void)found;

@@ -44,6 +44,17 @@ static void judge_space(struct health *health)
         usage);
 }
 
+static bool is_pinned(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
+        const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
+
+        if (replica_id_equal(&pin.volume, volume))
+            return true;
+    }
+    return false;
+}
+
 static void judge_pins(struct health *health)
 {
     const struct gossip_volume *volume;
@@ -52,7 +63,8 @@ static void judge_pins(struct health *health)
         const char *problem = api_pin_keeper_problem(health->api, &volume->id);
         char pins[PINS_TEXT] = "";
 
-        if (problem[0] == '\0')
+        /* The keeper forgets a volume only some time after its last pin. */
+        if (problem[0] == '\0' || !is_pinned(health->peer, &volume->id))
             continue;
 
         /* The pins of other volumes compete for the same space. */

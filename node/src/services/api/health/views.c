@@ -6,6 +6,7 @@
 #include "replica/quota.h"
 #include "services/api/api_internal.h"
 #include "services/api/health/rules.h"
+#include "services/api/program.h"
 #include "services/api/rescue.h"
 #include "services/api/view_keep.h"
 
@@ -51,11 +52,11 @@ static void judge_mount(struct health *health, const struct node_mount_info *mou
     }
 }
 
-static void report_missing_mount(void *context, const char *path, const char *reason)
+static void report_missing_mount(void *context, const char *source, const char *path, const char *reason)
 {
     health_report(context, HEALTH_MOUNT_MISSING,
                   "remove the cause, or take the mount out of the node's --mount",
-                  "%s is not mounted yet%s%s", path, reason[0] != '\0' ? ": " : "", reason);
+                  "%s:%s is not mounted yet%s%s", source, path, reason[0] != '\0' ? ": " : "", reason);
 }
 
 static void judge_mounts(struct health *health)
@@ -71,6 +72,22 @@ static void judge_mounts(struct health *health)
 }
 
 /* Uncommitted changes */
+
+/* Whether the view has changes that stay on this node until a user commits or discards them. */
+static bool is_left(const struct health *health, const struct replica_view_info *info)
+{
+    const struct replica_view_options *options = &info->options;
+
+    if (info->dirty == 0 || options->mount.is_scratch || (options->flags & REPLICA_VIEW_PRIVATE) != 0)
+        return false;
+    if (node_mounts_path(node_get_mounts(health->node), &options->id) != NULL)
+        return false;
+
+    /* A kept view has already lost its program. */
+    if (api_view_keep_is_kept(info))
+        return true;
+    return !node_publishes(health->node, info) && !api_program_has_labelled(health->api, &options->id);
+}
 
 static void judge_changes(struct health *health)
 {
@@ -92,7 +109,7 @@ static void judge_changes(struct health *health)
                 "fix the cause; until then, the changes stay only on this node, which keeps retrying",
                 "the changes in %s cannot be committed: %s", path != NULL ? path : info->options.label,
                 problem);
-        if (api_view_keep_is_waiting(health->api, info) && left_n++ == 0)
+        if (is_left(health, info) && left_n++ == 0)
             left = &info->options;
     }
 

@@ -13,4 +13,5 @@
     storage     draws how a volume reaches its quota, and how storage nodes become full
     advice      runs the commands that Remora prints
 
-The trial's user knows only the commands of the README, and those that Remora advises. The oracle may use the API."""
+The trial's user knows only the commands of the README, and those that Remora advises. The oracle may use the API.
+After each fault that lasts, `status`, `doctor` and the dashboard must name the same problem, which its remedy must end."""

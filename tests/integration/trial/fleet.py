@@ -13,11 +13,11 @@ import remora
 from slow_disk import SlowDisk
 
 from . import machine as machines
-from .machine import Machine, User
+from .machine import DASHBOARD_PORT, Machine, User
 from .story import Story
 
-# The only options that the README lacks. They scale time down from 5 s and 25 s.
-SCALED = f"--background-commit 1 --shutdown-timeout {5 * remora.SLOW}"
+# The only options that the README lacks. They scale time down from 5 s and 25 s, and serve the dashboard.
+SCALED = f"--background-commit 1 --shutdown-timeout {5 * remora.SLOW} --http 127.0.0.1:{DASHBOARD_PORT}"
 SLOW_DISK_MIB = 512
 SLOW_DISK_MB_PER_S = 10
 FIFREEZE = 0xC0045877

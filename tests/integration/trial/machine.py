@@ -18,10 +18,12 @@ from collections.abc import Iterator
 import namespaces
 import networks
 import remora
+from diagnosis import Examiner
 
 from .story import Story
 
 SHARED = "/mnt/shared"
+DASHBOARD_PORT = 7413
 PYTHON = "/mnt/python/bin/python3"  # the one that runs the test, with its packages
 TESTS = pathlib.Path(__file__).resolve().parents[2]
 BOOT = """
@@ -168,6 +170,20 @@ class Machine:
 
     def status(self) -> str:
         return self.attempt("remora status", is_told=False).output
+
+    def examiner(self) -> Examiner:
+        return Examiner(lambda words: self.attempt(f"remora {words} 2>/dev/null", is_told=False).output, DASHBOARD_PORT)
+
+    def expect_problem(self, *codes: str) -> str:
+        """Returns what `status`, `doctor` and the dashboard all say about that problem."""
+        with self.host.inside():
+            said = self.examiner().expect(*codes)
+        self.story.tell(self.name, f"reports: {said}")
+        return said
+
+    def expect_remedied(self, *codes: str) -> None:
+        with self.host.inside():
+            self.examiner().expect_gone(*codes)
 
     # The node
 

@@ -69,8 +69,16 @@ class Operation:
     # Operations
 
     def reboot(self) -> None:
+        """The other operations end before the outage is noticed."""
+        witness = self.fleet.others(self.machine)[0]
+        self.fleet.wait_until_redundant()
         self.switch_off(self.machine)
+        if self.machine.is_storage:
+            reported = witness.expect_problem("storage_offline" if self.fleet.has_three_storage_nodes else "no_quorum")
+            assert re.search(f"start {self.machine.name}|Start one", reported), "the remedy is not to start the machine"
+
         self.come_back(self.machine)
+        witness.expect_remedied("storage_offline", "no_quorum")
         self.train(self.machine)
 
     def log_in(self) -> None:
@@ -173,8 +181,10 @@ class Operation:
         survivor = self.fleet.members[0]
         remora.wait_for(lambda: f"the loss goes unnoticed:\n{survivor.status()}", lambda: re.search(r"survives +0 ", survivor.status()))
 
+        invite = advice.find(survivor.expect_problem("storage_offline"), "add a replacement")[0]
+
         replacement = self.fleet.add_machine()
-        replacement.run(f"{invitation(survivor.run('remora invite --storage'))} {SCALED}")
+        replacement.run(f"{invitation(survivor.run(invite))} {SCALED}")
         replacement.is_storage = True
         self.fleet.members.append(replacement)
 
@@ -190,4 +200,5 @@ class Operation:
             return not commands and re.search(r"survives +(1 |0 .*control log)", status) is not None
 
         remora.wait_for(lambda: f"the replacement does not take over:\n{survivor.status()}", is_replaced)
+        survivor.expect_remedied("storage_offline")
         self.train(replacement)

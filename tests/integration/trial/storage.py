@@ -18,6 +18,7 @@ MIB = 1 << 20
 CAPACITY_MIB, HOG_MIB, CHECKPOINT_MIB = 12, 10, 4
 HOG = "hog"  # the other team's volume
 NO_SPACE = 5
+FULL = "node_full", "storage_full"  # the problem on a storage node, and on the others
 
 
 def find_command(output: str, words: str) -> str:
@@ -65,6 +66,7 @@ class Storage:
         large = self.draw.randbytes(CHECKPOINT_MIB * MIB)
         job.call("open", "large.bin", SAVE_FLAGS)
         assert job.attempt("write", "large.bin", large)[0] == errno.EDQUOT, "a write beyond the quota does not fail"
+        assert "remove files" in self.machine.expect_problem("mount_at_quota")
         job.call("remove", "large.bin")
         job.call("close", "large.bin")
         job.succeed()
@@ -77,6 +79,7 @@ class Storage:
         retry, save = self.start_job()
         retry.finish_save(save)
         retry.succeed()
+        self.machine.expect_remedied("mount_at_quota")
 
     def lower_quota(self) -> None:
         """The writes have returned, so only the commit can be refused, and it must keep them."""
@@ -88,7 +91,10 @@ class Storage:
         job.finish_save(save)
         job.call("exit")
         assert job.wait() == NO_SPACE, "the job does not learn that its volume is over the quota"
-        self.raise_quota(job.said())
+        reported = self.machine.expect_problem("commit_fails")
+        assert find_command(reported, "remora volume set") == find_command(job.said(), "remora volume set")
+        self.raise_quota(reported)
+        self.machine.expect_remedied("commit_fails")
 
     # Full storage nodes
 
@@ -115,10 +121,12 @@ class Storage:
         job.finish_save(save)
         job.call("exit")
         assert job.wait() == NO_SPACE, "the job does not learn that the storage nodes are full"
-        remora.wait_for("`status` says that the node is working", lambda: " is working " not in self.machine.status())
+        reported = self.machine.expect_problem(*FULL)
+        assert find_command(reported, "remora volume info --space") == find_command(job.said(), "remora volume info --space")
 
         free(job.said())
         Oracle(self.fleet).check_published(self.ledger, self.machine)
+        self.machine.expect_remedied(*FULL)
         self.fleet.wait_until_healthy()
         self.restart_storage_nodes("--unset capacity")
 

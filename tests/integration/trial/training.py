@@ -55,8 +55,10 @@ class Training:
 
         self.job.unmount()
         self.oracle.check_all(self.ledger)
-        if self.misplaced is not None:  # `status` reports it until it is gone.
+        if self.misplaced is not None:
+            assert "delete them" in self.machine.expect_problem("files_hidden")
             self.machine.run(f"rm {self.misplaced}")
+            self.machine.expect_remedied("files_hidden")
         if self.job.launcher == DAEMON:
             assert "process" in self.job.said(), "`remora run` has not said that it leaves a process behind"
 

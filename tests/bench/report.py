@@ -78,6 +78,8 @@ def main() -> list[str]:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sections", nargs="*", metavar="SECTION", help=f"{', '.join(SECTIONS)} (all)")
     parser.add_argument("--weights", metavar="DIRECTORY", help="the checkpoints that weights_train.py has written")
+    parser.add_argument("--environment", metavar="DIRECTORY", help="for the section start: a conda environment with PyTorch and Transformers")
+    parser.add_argument("--model", metavar="DIRECTORY", help="for the section start: SmolLM2-135M-Instruct")
     parser.add_argument("--disk", default="/var/tmp", metavar="DIRECTORY", help="for the section local (/var/tmp)")
     parser.add_argument("--trial", type=pathlib.Path, metavar="DIRECTORY", help="use tiny sizes, and write there instead of into the checkout")
     parser.add_argument("--render", action="store_true", help="only rewrite the pages and plots from the saved results")
@@ -97,7 +99,7 @@ def main() -> list[str]:
         return []
     if os.geteuid() != 0 or not os.path.exists(REMORA):
         parser.error(f"the measurements need root, and the release build at {REMORA}")
-    runner = Runner(TRIAL_SCALE if options.trial else 1, os.path.abspath(options.disk), options.weights)
+    runner = Runner(TRIAL_SCALE if options.trial else 1, os.path.abspath(options.disk), options.weights, options.environment, options.model)
     return measure(options.sections or list(SECTIONS), runner, top, results)
 
 

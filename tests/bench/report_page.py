@@ -52,6 +52,8 @@ def headline(tables: dict[str, Table]) -> str:
 |---|---|---|
 | **Cold start.** 8 nodes load 256 MiB from a bucket; all links have 160 Mbit/s | {both("cold-start", "8 nodes")} |
 | … if the bucket's link is unlimited | {both("cold-start", "8 nodes, unlimited bucket")} |
+| **Start.** A further node runs PyTorch and SmolLM2-135M from a bucket, up to the first token \
+| {time("start", "bucket: a later node", "first token")} | a warm local disk: {time("start", "the local disk", "first token")} |
 | **New weights.** 4 servers get 269 MB, with 2.5 % of the weights changed, at 200 Mbit/s | {time("weights", "Remora", "last server")} \
 | `zstd --patch-from`: {time("weights", "zstd --patch-from", "last server")} |
 | **Checkpoint.** A node writes 512 MiB to a bucket at 600 Mbit/s | {time("writing", "Remora, to a bucket", "written at once")} \

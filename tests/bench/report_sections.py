@@ -45,6 +45,8 @@ class Runner:
     scale: float
     disk: str
     weights: str | None
+    environment: str | None
+    model: str | None
 
     def scaled(self, size: int) -> int:
         return max(1, round(size * self.scale))
@@ -94,6 +96,17 @@ def cold_start(runner: Runner) -> Iterator[Cell]:
              "8 nodes, unlimited bucket, mapped": "8 160 --modes mapped --fast-bucket"}
     for label, case in cases.items():
         yield from load_model(runner, label, case, 32)
+
+
+def start(runner: Runner) -> Iterator[Cell]:
+    if not runner.environment or not runner.model:
+        raise Missing("it needs --environment and --model")
+
+    output = runner.run("starting.py", "", "--source", "bucket", "--model", runner.model, runner.environment,
+                        "bin/python", str(HERE / "first_token.py"))
+    for label, seconds, from_bucket, from_peers in find(rf"^(\S.*?) +{NUMBER} s +\S+× +(?:(\d+) MiB .* (\d+) MiB)?", output):
+        yield label, "first token", float(seconds)
+        yield label, "fetched (MiB)", float(from_bucket or 0) + float(from_peers or 0)
 
 
 def llama(runner: Runner) -> Iterator[Cell]:
@@ -256,4 +269,4 @@ SECTIONS: dict[str, Callable[[Runner], Iterator[Cell]]] = {
     "cold-start": cold_start, "weights": weights, "shared": shared, "writing": writing, "juicefs": juicefs, "local": local, "s3": s3,
     "slow-disk": slow_disk, "in-place": in_place, "fan-out": fan_out, "simulated": simulated,
     "writers": writers, "real-writers": real_writers, "fleet-readers": fleet_readers, "fleet-writers": fleet_writers,
-    "shared-cached": shared_cached, "upload": upload, "llama": llama, "loaders": loaders}
+    "shared-cached": shared_cached, "upload": upload, "llama": llama, "start": start, "loaders": loaders}

@@ -1134,6 +1134,27 @@ static void a_name_that_came_and_went_hides_no_file_after_a_reload(void **state)
     }
 }
 
+static void a_reload_puts_no_other_journal_beside_a_changed_database(void **state)
+{
+    struct replica_version version = {0};
+    (void)state;
+    begin("db", page_of('0'));
+    save(STALE, "db-wal", "row b");
+    change_in_place(STALE, "db", page_of('b'));
+    edit(STALE, remove_path, (struct change){.path = "db-wal"});
+    save(OTHER, "db-wal", "row a");
+    commit(OTHER);
+
+    reload(STALE);
+    assert_int_equal(replica_view_lookup(view_of(STALE), PATH("db-wal"), &version), REPLICA_E_NOTFOUND);
+    commit(STALE);
+    see_copy("", page_of('b'), true);
+    see_copy("-wal", NULL, true);
+
+    replica_version_close(&version);
+    end();
+}
+
 /* The second removal has no base either. */
 static void a_reload_brings_back_no_file_that_the_view_has_removed(void **state)
 {
@@ -1197,6 +1218,7 @@ int main(void)
         cmocka_unit_test(two_jobs_that_create_one_database_conflict),
         cmocka_unit_test(a_reader_leaves_the_journal_of_a_writer_alone),
         cmocka_unit_test(a_name_that_came_and_went_hides_no_file_after_a_reload),
+        cmocka_unit_test(a_reload_puts_no_other_journal_beside_a_changed_database),
         cmocka_unit_test(a_reload_brings_back_no_file_that_the_view_has_removed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

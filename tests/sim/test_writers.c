@@ -52,6 +52,21 @@ static void with_a_bucket_all_writers_take_about_as_long_as_one(void **state)
     assert_in_range(together.bucket_received_bytes, total, total * 101 / 100);
 }
 
+/* An append makes a commit conditional, so all of them pass the sequencer. So do background commits after a long upload. */
+static void writers_that_also_append_to_their_logs_take_little_longer(void **state)
+{
+    struct writers_options options = make_options(16, 256 /* MiB */, 1 /* Gbit/s */);
+    (void)state;
+
+    options.skips_resume = true;
+    const uint64_t plain_ms = run(&options).committed_ms;
+
+    options.has_logs = true;
+    assert_in_range(run(&options).committed_ms, shard_ms(&options), plain_ms * 11 / 10);
+    options.is_background = true;
+    assert_in_range(run(&options).committed_ms, shard_ms(&options), plain_ms * 11 / 10);
+}
+
 /* A commit needs two of the three voters, and each reader can use any of them. */
 static void without_a_bucket_the_links_of_the_voters_are_the_limit(void **state)
 {
@@ -103,6 +118,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(with_a_bucket_all_writers_take_about_as_long_as_one),
+        cmocka_unit_test(writers_that_also_append_to_their_logs_take_little_longer),
         cmocka_unit_test(without_a_bucket_the_links_of_the_voters_are_the_limit),
         cmocka_unit_test(writers_make_larger_objects_for_busy_voters),
         cmocka_unit_test(objects_grow_before_the_voters_are_overrun),

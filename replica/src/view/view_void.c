@@ -3,10 +3,12 @@
  * So a reload deletes the records of a void name if the new snapshot shows something at it.
  *
  * The records of other void names stay, because view_salvage.c learns the order of changes from them. */
+#include "view/view_reconcile.h"
 #include "view/view_undo.h"
 #include "view/view_unfinished.h"
 
 #include "replica/error.h"
+#include "replica/journal.h"
 #include "replica/number.h"
 
 #include <assert.h>
@@ -54,16 +56,51 @@ static int check_void(struct replica_view *view, const struct map_key *overlay, 
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int check_hidden(struct replica_view *view, struct replica_path full, bool *ret_is)
+static bool is_failure(int code)
+{
+    return code != 0 && code != REPLICA_E_NOTFOUND && code != REPLICA_E_NOTDIR;
+}
+
+/* Whether the view shows other data at that path than its snapshot has. */
+static int check_changed(struct replica_view *view, struct replica_path full, bool *ret_is)
 {
     const struct replica_map map = view_map(view);
+    struct replica_version ours = {0}, theirs = {0};
+
+    const int found_ours = view_lookup_child(view, full, &ours);
+    const int found_theirs = replica_map_lookup(&map, full, view->info.options.snapshot, &theirs);
+    if (found_ours != 0 || found_theirs != 0)
+        *ret_is = found_ours == 0 || found_theirs == 0;
+    else
+        *ret_is = ours.entry.blob.kind == REPLICA_BLOB_DRAFT ||
+                  !view_sides_have_same_data(&ours.entry, &theirs.entry);
+
+    replica_version_close(&ours);
+    replica_version_close(&theirs);
+    if (is_failure(found_ours))
+        return found_ours;
+    return is_failure(found_theirs) ? found_theirs : 0;
+}
+
+/* Whether the snapshot has something at that path which the view should show. */
+static int check_hidden(struct replica_view *view, struct replica_path full, bool *ret_is)
+{
+    const struct replica_path database = {full.text, replica_journal_owner_size(full)};
+    const struct replica_map map = view_map(view);
     struct replica_version version = {0};
+    bool is_changed = false;
 
-    const int rv = replica_map_lookup(&map, full, view->info.options.snapshot, &version);
+    int rv = replica_map_lookup(&map, full, view->info.options.snapshot, &version);
     replica_version_close(&version);
+    if (rv != 0)
+        return is_failure(rv) ? rv : 0;
 
-    *ret_is = rv == 0;
-    return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_NOTDIR ? 0 : rv;
+    /* Their journal belongs to their version of the database, and would corrupt ours. */
+    if (database.size > 0 && replica_path_is_canonical(database.text, database.size))
+        rv = check_changed(view, database, &is_changed);
+
+    *ret_is = !is_changed;
+    return rv;
 }
 
 /* The number of frozen records stays as it is. It is an estimate that may be too high. */

@@ -33,7 +33,7 @@ struct node_conflict {
 
 /* After a step's batch has been written to the map. */
 void node_conflicts_note(struct node *node, const struct replica_kv_batch *map);
-/* A commit of the view has returned. */
+/* A commit of the view has returned, or the view is about to be closed. */
 void node_conflicts_note_copies(struct node *node, const struct replica_id *view);
 /* Returns the list of struct node_conflict, the newest first. It is borrowed until the next step. */
 const struct replica_list *node_conflicts_list(struct node *node);

@@ -231,6 +231,11 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
                                        .context = context};
     if (request->kind == GOSSIP_PEER_COMMIT)
         node->commits_open++;
+
+    /* A commit is answered once this node has applied it. Its view is idle before that, and may be closed first. */
+    if (request->kind == GOSSIP_PEER_VIEW_CLOSE)
+        node_conflicts_note_copies(node, &request->view);
+
     queued->link = (struct replica_link){0};
     queued->node = node;
     queued->request = *request;

@@ -298,6 +298,8 @@ struct losses {
     const struct replica_id *commit;
     lost_visit_fn visit;
     void *context;
+    /* The loss of a link object is visited, without a version, at each name that its commit has repeated. */
+    bool has_all_names;
 };
 
 static size_t find_commit(const struct versions *versions, const struct replica_id *commit)
@@ -326,6 +328,7 @@ struct naming {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_path path; /* empty: the object has no name, or the loss is reported for the name itself */
     size_t examined_n;
+    bool is_visited; /* under some name, for has_all_names */
 };
 
 /* The name that the commit has repeated is best, and any other will do. */
@@ -335,9 +338,19 @@ static int examine_name(void *context, const struct replica_target_name *name)
     struct versions versions = {.items = NULL};
     if (replica_tag_is_reserved(name->path))
         return 0;
-    const int rv = gather(naming->losses->map, name, &versions);
+    int rv = gather(naming->losses->map, name, &versions);
     const size_t own = find_commit(&versions, naming->commit);
     const bool is_repeated = own < versions.n;
+
+    /* A mount repeats each name through which its program may have written, and the user knows the file by one of them. */
+    if (rv == 0 && is_repeated && naming->losses->has_all_names) {
+        naming->is_visited = true;
+        if (!versions.items[own].lost)
+            rv = naming->losses->visit(naming->losses->context, name->path, NULL);
+        free(versions.items);
+        return rv != 0 ? rv : ++naming->examined_n == NAMES_MAX;
+    }
+
     if (is_repeated &&
         (naming->losses->commit != NULL ? has_loss(&versions, naming->commit) : versions.items[own].lost)) {
         naming->path.size = 0;
@@ -359,7 +372,7 @@ static int visit_loss(const struct losses *losses, const struct replica_target_n
     if (name->target == REPLICA_TARGET_OBJECT) {
         naming.path.size = 0;
         rv = map_show_each_link(losses->map, &name->object, outline->apply_seq, examine_name, &naming);
-        if (rv < 0 || naming.path.size == 0)
+        if (rv < 0 || naming.path.size == 0 || naming.is_visited)
             return rv < 0 ? rv : 0;
     }
     rv = losses->commit == NULL ? read_version(losses->map, name, outline, &version) : 0;
@@ -400,7 +413,7 @@ int replica_map_history_lost(const struct replica_map *map, lost_visit_fn visit,
 {
     struct map_key prefix;
     map_key_start(&prefix, 'x', &map->volume);
-    return each_target(&(struct losses){map, NULL, visit, context}, &prefix);
+    return each_target(&(struct losses){.map = map, .visit = visit, .context = context}, &prefix);
 }
 
 int replica_map_history_lost_by(const struct replica_map *map, const struct replica_id *commit,
@@ -409,7 +422,7 @@ int replica_map_history_lost_by(const struct replica_map *map, const struct repl
     struct map_key prefix;
     map_key_start(&prefix, 'j', &map->volume);
     map_key_append(&prefix, commit->bytes, sizeof commit->bytes);
-    return each_target(&(struct losses){map, commit, visit, context}, &prefix);
+    return each_target(&(struct losses){.map = map, .commit = commit, .visit = visit, .context = context}, &prefix);
 }
 
 /* The conflict of the version that was applied last */
@@ -483,7 +496,7 @@ static int report_newest_loss(const struct replica_map *map, const struct replic
 
     if (!replica_id_equal(&conflict->loser, writer) && !replica_id_equal(&conflict->winner, writer))
         return 0;
-    return visit_loss(&(struct losses){map, NULL, report_conflict, report}, name, lost);
+    return visit_loss(&(struct losses){map, NULL, report_conflict, report, .has_all_names = true}, name, lost);
 }
 
 int map_history_newest_conflict(const struct replica_map *map, const struct replica_target_name *name,

@@ -112,6 +112,15 @@ class Conflicts(TwoMounts):
         self.assertEqual([read(f"{top}/d/{name}") for name in ("early", "late")], [b"replaced", b"saved"])
         self.assertEqual([read(path) for path in glob.glob(f"{top}/lost+found-*/d/*")], [b"saved"])
 
+    def test_status_names_the_hard_link_through_which_a_lost_version_was_saved(self):
+        self.begin(lambda top: (write(f"{top}/last", b"step 100"), os.link(f"{top}/last", f"{top}/best")))
+        for node, top, data in (self.first, self.a, b"step 200"), (self.second, self.b, b"step 300"):
+            os.stat(f"{top}/best")
+            write(f"{top}/last", data)
+            self.commit(node)
+
+        remora.wait_for("status names the file", lambda: b"d/last" in self.second.cli("status", check=None).stdout)
+
     def test_a_rename_away_and_back_reverts_no_data(self):
         names = "small", "large", "sub/file"
         old = {name: b"step 100" * (1 if name == "small" else 999) for name in names}

@@ -422,7 +422,8 @@ int replica_map_history_lost_by(const struct replica_map *map, const struct repl
     struct map_key prefix;
     map_key_start(&prefix, 'j', &map->volume);
     map_key_append(&prefix, commit->bytes, sizeof commit->bytes);
-    return each_target(&(struct losses){.map = map, .commit = commit, .visit = visit, .context = context}, &prefix);
+    return each_target(&(struct losses){.map = map, .commit = commit, .visit = visit, .context = context},
+                       &prefix);
 }
 
 /* The conflict of the version that was applied last */
@@ -496,7 +497,8 @@ static int report_newest_loss(const struct replica_map *map, const struct replic
 
     if (!replica_id_equal(&conflict->loser, writer) && !replica_id_equal(&conflict->winner, writer))
         return 0;
-    return visit_loss(&(struct losses){map, NULL, report_conflict, report, .has_all_names = true}, name, lost);
+    return visit_loss(&(struct losses){map, NULL, report_conflict, report, .has_all_names = true}, name,
+                      lost);
 }
 
 int map_history_newest_conflict(const struct replica_map *map, const struct replica_target_name *name,

@@ -11,6 +11,7 @@
  * cancels takes it out of `open`; what the peer still says of it then finds nobody. */
 #include "daemon/shell/node_internal.h"
 
+#include "daemon/shell/node_conflicts.h"
 #include "gossip/answer.h"
 #include "platform/process/user.h"
 #include "replica/error.h"
@@ -233,7 +234,7 @@ uint64_t node_request(struct node *node, const struct gossip_peer_request *reque
         node->commits_open++;
 
     /* A commit is answered once this node has applied it. Its view is idle before that, and may be closed first. */
-    if (request->kind == GOSSIP_PEER_VIEW_CLOSE)
+    if (request->kind == GOSSIP_PEER_VIEW_CLOSE && !node->ending)
         node_conflicts_note_copies(node, &request->view);
 
     queued->link = (struct replica_link){0};

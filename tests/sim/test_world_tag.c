@@ -218,7 +218,8 @@ static bool is_pinned(struct test_three *three, const struct replica_content_id 
     bool pinned;
     assert_int_equal(world_view_reload(three->world, RIVAL, &three->views[RIVAL]), 0);
     world_run_for(three->world, 1000); /* The pin of a tag makes the cache fetch the trees. */
-    assert_int_equal(retention_pins_keep(&world_peer(three->world, RIVAL)->retention, content, &pinned), 0);
+    assert_int_equal(
+        retention_pins_keep(&world_peer(three->world, RIVAL)->retention, PIN_ANY, content, &pinned), 0);
     return pinned;
 }
 

@@ -6,7 +6,7 @@
  *
  * The upgrade rule: a feature (GOSSIP_FEATURE_*) is enabled for a volume only if all of its seats and all
  * members of the log support it. From then on, a node without that feature gets neither a seat in the volume
- * nor a place in the log. A feature is never disabled.
+ * nor a place in the log. No feature but GOSSIP_FEATURE_POOL_PINS is ever disabled.
  *
  * The log is also a register of verdicts, which decide whether an attempt at a group commit takes effect. */
 #ifndef GOSSIP_CONTROL_H
@@ -16,6 +16,7 @@
 #include "gossip/configuration.h"
 #include "gossip/member.h"
 #include "gossip/origin_record.h"
+#include "gossip/pool.h"
 #include "replica/proof.h"
 
 #define GOSSIP_CONTROL_MEMBERS_MAX   5    /* more only slow the log down */
@@ -71,6 +72,7 @@ struct gossip_volume {
     uint64_t quota;      /* in bytes (replica/quota.h); 0: none */
     struct gossip_volume_bucket bucket;
     struct gossip_origin origin;
+    struct gossip_pool_pins pool_pins;
 };
 
 /* A change of a volume's settings. A value counts only if its `has_` flag is set. */
@@ -89,6 +91,8 @@ struct gossip_settings {
      * name. */
     struct gossip_origin origin;
     struct gossip_origin_change origin_change; /* SET */
+    /* SET, with a full credential. A change that cannot be applied has no effect, and is no error of the request. */
+    struct gossip_pool_change pool_change;
 };
 
 /* Whether text, of n bytes, can name a volume: 1–64 of [A-Za-z0-9-_.], but neither "." nor "..", because

@@ -15,6 +15,7 @@
 #define GOSSIP_FLEET_H
 
 #include "gossip/fleet_sample.h"
+#include "gossip/pool.h"
 #include "gossip/rpc.h"
 #include "replica/view.h"
 
@@ -42,6 +43,10 @@ struct fleet_question {
     struct replica_id volume; /* zero: the question is about the node as a whole */
     bool measures;
     struct fleet_version version; /* if it measures */
+
+    /* The pins of pools that it is about: a bit for each pin in the volume's record, as that is at pool_index. 0: none. */
+    uint32_t pool_pins;
+    uint64_t pool_index;
 };
 
 struct fleet_pin {
@@ -81,6 +86,10 @@ struct fleet_report {
     uint64_t read_bytes, bucket_bytes; /* since its start: by programs, and from buckets and origins */
     size_t problems_n;
     struct fleet_problem problems[FLEET_PROBLEMS_MAX];
+
+    /* Only if the question has pool_pins */
+    bool has_pool;
+    struct gossip_pool_progress pool;
 };
 
 /* fleet_wire.c. READY is only the question's id. */
@@ -106,10 +115,11 @@ void gossip_fleet_serve(struct gossip_fleet *fleet);
 
 /* Asking */
 
-/* Caller-owned. It is zeroed except for the question, and is ended by gossip_rpc_close. */
+/* Caller-owned. It is zeroed except for the question and the pool, and is ended by gossip_rpc_close. */
 struct fleet_survey {
     struct gossip_rpc_call call;
     struct fleet_question question;
+    const char *pool; /* Only its nodes are asked; borrowed. NULL: all are. */
 };
 
 /* What has become of a target. The order is that of listings. */

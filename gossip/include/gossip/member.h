@@ -75,6 +75,7 @@ enum gossip_member_state {
 /* A voter takes the calls of uploads in batches. No volume records it. */
 #define GOSSIP_FEATURE_UPLOAD_BATCHES (1u << 22)
 #define GOSSIP_FEATURE_TRACES         (1u << 23) /* A voter keeps traces of starts. No volume records it. */
+#define GOSSIP_FEATURE_POOL_PINS      (1u << 24) /* gossip/pool.h. A volume records it while it has any. */
 #define GOSSIP_FEATURE_FLEET          (1u << 25) /* gossip/fleet.h. No volume records it. */
 /* The features that a volume can ask for. */
 #define GOSSIP_VOLUME_FEATURES (GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_BUCKETS | GOSSIP_FEATURE_SAFEGUARDS)
@@ -82,7 +83,8 @@ enum gossip_member_state {
 #define GOSSIP_OLDEST_RELEASE    "0.7"
 #define GOSSIP_REQUIRED_FEATURES ((GOSSIP_FEATURE_UPLOAD_BATCHES << 1) - 1) /* that bit and all below it */
 /* All features that this version supports. */
-#define GOSSIP_FEATURES (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_TRACES | GOSSIP_FEATURE_FLEET)
+#define GOSSIP_FEATURES                                                                                      \
+    (GOSSIP_REQUIRED_FEATURES | GOSSIP_FEATURE_TRACES | GOSSIP_FEATURE_POOL_PINS | GOSSIP_FEATURE_FLEET)
 /* Those that a node needs to recover a volume from its bucket. */
 #define GOSSIP_POINT_FEATURES (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_APPENDS | GOSSIP_FEATURE_SHARED_TAGS)
 /* A member announces this bit with its features if its data directory is encrypted. */
@@ -107,6 +109,7 @@ struct gossip_member_record {
     const char *endpoint; /* control address: tcp://host:port; data is on port + 1 */
     const char *version;  /* of the software */
     const char *group;    /* its cache group (gossip/group.h); empty: none */
+    const char *pools;    /* separated by commas (gossip/pool.h); empty: none */
     uint64_t weight;      /* in a group: the bytes of its cache, rounded down to MiB and at least one */
     uint32_t features;    /* GOSSIP_FEATURE_* that its software supports, and GOSSIP_MEMBER_ENCRYPTED */
     uint16_t site;        /* 0: it can be dialled. Members behind one NAT have the same number. */

@@ -123,6 +123,9 @@ struct gossip_peer_request {
         is_exact; /* FETCH: the caller is not a sequential reader, so nothing after the range is prefetched */
     bool is_distant; /* FETCH: as of struct gossip_planner_place */
     bool is_warm;    /* FETCH: the data is kept as if it had been reused */
+    /* FETCH of a whole content: it displaces neither open files nor what other pins keep. PIN with `updates`: the pin of
+     * this node's pools is meant */
+    bool is_for_pool;
     uint64_t bytes;
     uint64_t stream;
     bool
@@ -159,16 +162,19 @@ struct gossip_released {
      * this may be the only copy. */
     uint64_t seat_bytes, pin_bytes, use_bytes, alone_bytes;
     uint64_t
-        settling_bytes; /* the part of use_bytes that only waits for the disk; a later request frees it */
+        settling_bytes;  /* the part of use_bytes that only waits for the disk; a later request frees it */
+    uint64_t open_bytes; /* the part of `bytes` that programs have open */
 };
 
 /* What is pinned. Paths are kept as names: what they lead to may change, or not be there. */
 #define GOSSIP_PINS_MAX      1000 /* each is asked before a content goes */
 #define GOSSIP_PINS_HELD_MAX 1000 /* besides: who may only hold some takes no place from those that last */
+#define GOSSIP_PINS_POOL_MAX 256  /* besides: those of this node's pools */
 struct gossip_pin {
     struct replica_id volume;
     struct replica_path path; /* borrowed until the next step */
     bool rests;               /* it keeps nothing until its volume, which is deleted, is undeleted */
+    bool is_of_pool;          /* The registry has it for a pool of this node (gossip/pool.h). */
 };
 
 #endif

@@ -21,6 +21,8 @@ struct gossip_cache_status {
     uint64_t evicted_bytes;
     /* This rises while the peer answers BUSY because it has more data to examine. A caller should go on waiting then. */
     uint64_t progress;
+    /* This rises whenever a write or a read needs the space of the pools' pins, whose data may be incomplete afterwards. */
+    uint64_t pool_yields;
 };
 
 /* The numbers are sent to other nodes. */

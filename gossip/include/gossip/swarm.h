@@ -80,6 +80,8 @@ struct gossip_swarm_directory {
     int (*make_space)(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update);
     /* The same for data that a commit needs, for which a voter also frees history. NULL: make_space is used. */
     int (*make_space_for_commit)(void *context, uint64_t bytes, struct gossip_update *update);
+    /* The same for data that only the pin of a pool needs. NULL: make_space is used. */
+    int (*make_space_for_pool)(void *context, uint64_t bytes, struct gossip_update *update);
     /* How many of a content's wants are for data that may yet be refused, and so displaces only cached data. It is set
      * together with make_space_for_commit. */
     size_t (*count_doubtful_wants)(void *context, const struct replica_content_id *content);
@@ -152,6 +154,7 @@ struct gossip_swarm_event {
     bool is_exact; /* WANT_RANGE: nothing after the range is prefetched */
     bool
         is_prefetch; /* WANT with a token, WANT_RANGE: nobody waits for it, so it must not displace data in use */
+    bool is_for_pool; /* WANT with a token: its space comes from make_space_for_pool */
     int code;
     uint64_t bytes;
     uint64_t saved_bytes; /* PIECE, UPLOADED: the part of `bytes` that differences kept off the network */

@@ -40,7 +40,7 @@ bool gossip_cache_is_committing(const struct gossip_peer *peer, const struct rep
 struct gossip_cache_status gossip_cache_status(const struct gossip_peer *peer)
 {
     return (struct gossip_cache_status){peer->retention.evict.evictions, peer->retention.evict.evicted_bytes,
-                                        peer->retention.evict.progress};
+                                        peer->retention.evict.progress, peer->retention.evict.pool_yields};
 }
 
 uint64_t gossip_cache_pinned_bytes(const struct gossip_peer *peer)
@@ -72,7 +72,8 @@ bool gossip_cache_can_shed(const struct gossip_peer *peer)
 
 static bool has_no_reason(const struct gossip_peer *peer, const struct replica_content_id *content)
 {
-    struct retention_verdict verdict = {.caller = RETENTION_BY_EVICTION, .content = *content};
+    struct retention_verdict verdict = {.caller = RETENTION_BY_EVICTION | RETENTION_BY_DEMAND,
+                                        .content = *content};
     return retention_reasons_find(&peer->retention, &verdict) == 0 && verdict.reasons == 0;
 }
 

@@ -128,6 +128,8 @@ static bool encode_ask(const struct gossip_rpc_call *call, const struct replica_
 
     if (!gossip_member_find(call->rpc->member, to, &record) || (record.features & GOSSIP_FEATURE_FLEET) == 0)
         return false;
+    if (survey->pool != NULL && !gossip_pool_is_among(survey->pool, record.pools))
+        return false;
 
     REPLICA_ENCODE(out, fleet_wire_code_ask, &survey->question);
     return true;

@@ -11,6 +11,10 @@ void fleet_wire_code_ask(struct replica_codec *c, struct fleet_question *questio
     replica_codec_id(c, &question->id);
     replica_codec_id(c, &question->volume);
     replica_codec_bool(c, &question->measures);
+    if (replica_codec_has_more(c, question->pool_pins != 0)) {
+        replica_codec_uint(c, &question->pool_pins, UINT32_MAX);
+        replica_codec_uint(c, &question->pool_index, UINT64_MAX);
+    }
     replica_codec_end(c);
 }
 
@@ -64,6 +68,16 @@ static void code_problem(struct replica_codec *c, struct fleet_problem *problem)
     replica_codec_end(c);
 }
 
+static void code_pool(struct replica_codec *c, struct gossip_pool_progress *progress)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &progress->state, GOSSIP_POOL_STATES - 1);
+    replica_codec_uint(c, &progress->bytes, UINT64_MAX);
+    replica_codec_uint(c, &progress->present, progress->bytes);
+    replica_codec_text(c, progress->problem, sizeof progress->problem);
+    replica_codec_end(c);
+}
+
 void fleet_wire_code_report(struct replica_codec *c, struct fleet_report *report)
 {
     replica_codec_begin(c);
@@ -81,5 +95,11 @@ void fleet_wire_code_report(struct replica_codec *c, struct fleet_report *report
     replica_codec_uint(c, &report->bucket_bytes, UINT64_MAX);
     REPLICA_CODEC_EACH (c, i, &report->problems_n, FLEET_PROBLEMS_MAX)
         code_problem(c, &report->problems[i]);
+
+    if (replica_codec_has_more(c, report->has_pool)) {
+        code_pool(c, &report->pool);
+        if (replica_codec_is_decoding(c))
+            report->has_pool = true;
+    }
     replica_codec_end(c);
 }

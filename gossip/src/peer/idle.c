@@ -61,6 +61,8 @@ bool gossip_idle_may_expire(const struct gossip_volume *volume)
         return false;
     if ((volume->features & GOSSIP_IDLE_KEPT) != 0 && !REPLICA_MUTANT(IDLE_EXPIRES_KEPT))
         return false;
+    if (volume->pool_pins.size > 0) /* The pool may have no nodes for a while. */
+        return false;
     return gossip_origin_name_is_implicit(volume);
 }
 

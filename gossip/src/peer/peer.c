@@ -52,7 +52,14 @@ void gossip_peer_options_default(struct gossip_peer_options *options)
 static int make_space(void *context, uint64_t bytes, bool is_prefetch, struct gossip_update *update)
 {
     struct gossip_peer *peer = context;
-    return retention_evict_for_fetch(&peer->retention, bytes, is_prefetch, update);
+    return retention_evict_for_fetch(&peer->retention, bytes,
+                                     is_prefetch ? EVICT_FOR_PREFETCH : EVICT_FOR_DEMAND, update);
+}
+
+static int make_space_for_pool(void *context, uint64_t bytes, struct gossip_update *update)
+{
+    struct gossip_peer *peer = context;
+    return retention_evict_for_fetch(&peer->retention, bytes, EVICT_FOR_POOL, update);
 }
 
 static void note_lapsed(void *context, const struct replica_id *volume,
@@ -338,6 +345,7 @@ static int make_modules(struct gossip_peer *peer, const struct gossip_peer_optio
                                                .sources = bundle_sources,
                                                .make_space = make_space,
                                                .make_space_for_commit = make_space_for_commit,
+                                               .make_space_for_pool = make_space_for_pool,
                                                .count_doubtful_wants = count_doubtful_wants,
                                                .former = former_voters,
                                                .may_read = may_read,

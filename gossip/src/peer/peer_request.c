@@ -170,6 +170,7 @@ static int fetch(struct gossip_peer *peer, const struct gossip_peer_event *event
                                    .count = was_read && request->count == 0 ? 1 : request->count,
                                    .is_exact = request->is_exact,
                                    .is_prefetch = request->is_prefetch,
+                                   .is_for_pool = request->is_for_pool,
                                    .token = request->token};
     struct gossip_planner_place place;
     char text[REPLICA_PATH_MAX + 1];

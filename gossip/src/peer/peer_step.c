@@ -199,6 +199,9 @@ static int deliver(struct gossip_peer *peer, const struct gossip_peer_event *eve
         return to_swarm(peer, GOSSIP_SWARM_EVENT_MEMBER_DEAD, event, note, update);
     case GOSSIP_NOTE_VOLUME:
         peer->retention.usage.are_seats_stale |= attached != NULL;
+        rv = retention_pins_follow(&peer->retention, &note->volume);
+        if (rv != 0)
+            return rv;
         if (gossip_control_is_freed(
                 peer->control,
                 &note->volume)) { /* The other modules treat it as expired, which has no note. */

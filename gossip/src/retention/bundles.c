@@ -28,7 +28,7 @@ void retention_bundles_continue(struct gossip_retention *retention, struct gossi
             delete_some(retention, bundle, update);
         } else if (bundle->give.lacks_space) {
             bundle->give.lacks_space = false;
-            (void)retention_evict_for(retention, bundle->give.pending.size, false, update);
+            (void)retention_evict_for(retention, bundle->give.pending.size, EVICT_FOR_DEMAND, update);
         }
 }
 

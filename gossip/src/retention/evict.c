@@ -7,7 +7,9 @@
  * A victim that cannot be evicted is parked. When the policy has no victim left, a *search* tries the last resorts, a few
  * entries per call:
  *
- *   KEPT ─▸ PINNED ─▸ BUSY ─▸ FORCED ─▸ the caller's answer
+ *   KEPT ─▸ PINNED ─▸ BUSY ─▸ POOL ─▸ FORCED ─▸ the caller's answer
+ *
+ * Only a write or a read reaches the last two stages, which take the data of the pools' pins, and then that of open files.
  *
  * All of this runs in orders (orders.h). An order names bytes, not victims, because only the attempt shows whether a victim
  * is in use, and how much it frees.
@@ -54,6 +56,7 @@
 struct batch {
     struct gossip_retention *retention;
     struct gossip_update *update;
+    enum retention_evict_purpose purpose;
     uint64_t freed;
     uint64_t unsynced; /* bytes of victims that can be evicted after the next sync */
     size_t cost;
@@ -106,7 +109,8 @@ void retention_evict_reconsider(struct gossip_retention *retention)
         retention_usage_rescan(retention);
     retention->evict.searched_ms = retention->evict.at_ms = 0;
     retention->evict.survey.next = 0;
-    retention->evict.orders[false].refusal = retention->evict.orders[true].refusal = 0;
+    for (size_t i = 0; i < EVICT_PURPOSES; i++)
+        retention->evict.orders[i].refusal = 0;
 }
 
 /* One victim */
@@ -116,15 +120,16 @@ static bool has_time(const struct batch *batch)
     return batch->update->reads + batch->cost < COST_MAX;
 }
 
-static int examine(struct batch *batch, const struct replica_content_id *content)
+static int examine_as(struct batch *batch, enum retention_caller caller,
+                      const struct replica_content_id *content)
 {
     bool refers = true;
     int rv;
     batch->cost++;
-    if (replica_content_id_equal(&batch->verdict.content, content))
+    if (replica_content_id_equal(&batch->verdict.content, content) && batch->verdict.caller == caller)
         return 0;
     batch->cost += COST_KEPT;
-    batch->verdict = (struct retention_verdict){.caller = RETENTION_BY_EVICTION, .content = *content};
+    batch->verdict = (struct retention_verdict){.caller = caller, .content = *content};
     rv = retention_reasons_find(batch->retention, &batch->verdict);
     if (batch->verdict.reasons == RETENTION_UNVERSIONED)
         rv = retention_reasons_refer(batch->retention, NULL, content, &refers);
@@ -132,10 +137,24 @@ static int examine(struct batch *batch, const struct replica_content_id *content
     return rv;
 }
 
+static int examine(struct batch *batch, const struct replica_content_id *content)
+{
+    return examine_as(batch, RETENTION_BY_EVICTION, content);
+}
+
 /* Now, or when its fetch has ended. */
 static bool is_evictable(unsigned reasons)
 {
     return reasons == 0 || reasons == RETENTION_WANTED;
+}
+
+static enum cache_list list_for(unsigned reasons)
+{
+    if (is_evictable(reasons))
+        return CACHE_BUSY;
+    if (reasons == RETENTION_PIN || reasons == RETENTION_POOL)
+        return CACHE_PINNED;
+    return CACHE_KEPT;
 }
 
 static void count_evicted(struct batch *batch, uint64_t bytes)
@@ -145,29 +164,35 @@ static void count_evicted(struct batch *batch, uint64_t bytes)
     batch->retention->evict.evicted_bytes += bytes;
 }
 
-/* Evicts a segment, or parks it. Either way the entry leaves the head of its list. */
-static int evict_entry(struct batch *batch, struct cache_entry *entry, bool is_forced)
+/* Evicts a segment, or parks it. Either way the entry leaves the head of its list. stage: that of the search which has chosen
+ * the entry; NONE for a victim of the policy. */
+static int evict_entry(struct batch *batch, struct cache_entry *entry, enum retention_evict_stage stage)
 {
     struct gossip_retention *retention = batch->retention;
     struct cache *cache = &retention->usage.cache;
     const struct cache_segment segment = entry->segment;
     const struct replica_range range = {segment.first, cache_segment_chunks(cache)};
     struct replica_evicted evicted;
-    int rv = examine(batch, &segment.content);
+    enum retention_caller caller = RETENTION_BY_EVICTION;
+
+    if (stage >= EVICT_STAGE_POOL)
+        caller |= RETENTION_BY_DEMAND;
+    int rv = examine_as(batch, caller, &segment.content);
     if (rv != 0)
         return rv;
+
     if (batch->verdict.reasons == RETENTION_SEAT) {
         cache_remove(cache, entry);
         return 0;
     }
-    cache_park(cache, entry,
-               is_evictable(batch->verdict.reasons)      ? CACHE_BUSY
-               : batch->verdict.reasons == RETENTION_PIN ? CACHE_PINNED
-                                                         : CACHE_KEPT);
+    cache_park(cache, entry, list_for(batch->verdict.reasons));
     if (batch->verdict.reasons != 0)
         return 0;
+    if (batch->purpose == EVICT_FOR_POOL && retention_opened_has(retention, &segment.content))
+        return 0;
+
     batch->cost += COST_EVICT;
-    rv = retention_reasons_evict(retention, &batch->verdict, range, is_forced, &evicted);
+    rv = retention_reasons_evict(retention, &batch->verdict, range, stage == EVICT_STAGE_FORCED, &evicted);
     if (rv == 0)
         count_evicted(batch, evicted.bytes);
     else if (rv == REPLICA_E_ABSENT)
@@ -255,14 +280,18 @@ static int evict_in_order(struct batch *batch, uint64_t needed, enum cache_reach
             *ret_is_exhausted = !usage->is_scanning;
             break;
         }
-        rv = evict_entry(batch, victim, false);
+        rv = evict_entry(batch, victim, EVICT_STAGE_NONE);
     }
     return rv;
 }
 
 static enum cache_list list_of(enum retention_evict_stage stage)
 {
-    return stage == EVICT_STAGE_KEPT ? CACHE_KEPT : stage == EVICT_STAGE_PINNED ? CACHE_PINNED : CACHE_BUSY;
+    if (stage == EVICT_STAGE_KEPT)
+        return CACHE_KEPT;
+    if (stage == EVICT_STAGE_PINNED || stage == EVICT_STAGE_POOL)
+        return CACHE_PINNED;
+    return CACHE_BUSY;
 }
 
 static void enter_stage(struct gossip_retention *retention, enum retention_evict_stage stage)
@@ -301,61 +330,88 @@ static int begin_search(struct batch *batch)
     return scan_if_stale(batch);
 }
 
+/* The stage in hand has tried all its entries. */
+static void leave_stage(const struct batch *batch)
+{
+    struct gossip_retention *retention = batch->retention;
+    struct retention_evict *evict = &retention->evict;
+    const bool needs_more = batch->purpose == EVICT_FOR_DEMAND && batch->freed + batch->unsynced == 0;
+
+    if (evict->stage == EVICT_STAGE_KEPT) {
+        enter_stage(retention, EVICT_STAGE_PINNED);
+    } else if (evict->stage == EVICT_STAGE_PINNED) {
+        evict->searched_ms = retention->usage.cache.now_ms;
+        enter_stage(retention, EVICT_STAGE_BUSY);
+    } else if (evict->stage == EVICT_STAGE_FORCED || !needs_more) {
+        evict->stage = EVICT_STAGE_NONE;
+    } else if (evict->stage == EVICT_STAGE_BUSY && retention->pins.pool_n > 0) {
+        enter_stage(retention, EVICT_STAGE_POOL);
+    } else {
+        enter_stage(retention, EVICT_STAGE_FORCED);
+    }
+}
+
 /* Continues the search. It has failed if its stage is NONE afterwards, and nothing was freed. */
-static int search(struct batch *batch, uint64_t needed, bool may_force)
+static int search(struct batch *batch, uint64_t needed)
 {
     struct gossip_retention *retention = batch->retention;
     struct retention_evict *evict = &retention->evict;
     int rv = evict->stage == EVICT_STAGE_NONE ? begin_search(batch) : 0;
+
+    /* An earlier batch, for a demand, has left the search in a stage that this one may not use. */
+    if (evict->stage >= EVICT_STAGE_POOL && batch->purpose != EVICT_FOR_DEMAND)
+        enter_stage(retention, EVICT_STAGE_BUSY);
+
     while (rv == 0 && evict->stage != EVICT_STAGE_NONE && batch->freed + batch->unsynced < needed &&
            has_time(batch) && !retention->usage.is_scanning) {
-        struct cache_entry *entry = cache_victim(&retention->usage.cache, CACHE_REACH_ALL);
-        if (entry == NULL && evict->left > 0) {
-            evict->left--;
-            entry = cache_table_oldest(&retention->usage.cache.table, list_of(evict->stage));
+        struct cache_entry *victim = cache_victim(&retention->usage.cache, CACHE_REACH_ALL);
+
+        /* This counts even without a victim, because the space may be reserved for a pool's fetch, which has to end. */
+        if (evict->stage >= EVICT_STAGE_POOL && retention->pins.pool_n > 0)
+            evict->pool_yields++;
+
+        if (victim != NULL) {
+            rv = evict_entry(batch, victim, EVICT_STAGE_NONE);
+            continue;
         }
-        if (entry != NULL)
-            rv = evict_entry(batch, entry, evict->stage == EVICT_STAGE_FORCED && entry->list == CACHE_BUSY);
-        else if (evict->stage == EVICT_STAGE_KEPT)
-            enter_stage(retention, EVICT_STAGE_PINNED);
-        else if (evict->stage == EVICT_STAGE_PINNED) {
-            evict->searched_ms = retention->usage.cache.now_ms;
-            enter_stage(retention, EVICT_STAGE_BUSY);
-        } else if (evict->stage == EVICT_STAGE_BUSY && may_force && batch->freed + batch->unsynced == 0)
-            enter_stage(retention, EVICT_STAGE_FORCED);
+
+        if (evict->left > 0) {
+            evict->left--;
+            victim = cache_table_oldest(&retention->usage.cache.table, list_of(evict->stage));
+        }
+        if (victim != NULL)
+            rv = evict_entry(batch, victim, evict->stage);
         else
-            evict->stage = EVICT_STAGE_NONE;
+            leave_stage(batch);
     }
     return rv;
 }
 
-enum urgency { FOR_PREFETCH, FOR_LIMIT, FOR_CALLER };
-
 /* Returns 0 if something was freed, BUSY if another call may free something, and NOSPACE if nothing can be evicted now. */
-static int evict_batch(struct gossip_retention *retention, uint64_t needed, enum urgency urgency,
-                       struct gossip_update *update)
+static int evict_batch(struct gossip_retention *retention, uint64_t needed,
+                       enum retention_evict_purpose purpose, struct gossip_update *update)
 {
-    struct batch batch = {.retention = retention, .update = update};
+    struct batch batch = {.retention = retention, .update = update, .purpose = purpose};
     bool is_exhausted = false;
     int rv;
     if (!retention_kept_is_known_of_seats(retention))
         return REPLICA_E_BUSY;
-    retention->evict.unfinished = urgency == FOR_CALLER ? 0 : retention->evict.unfinished;
+    retention->evict.unfinished = purpose == EVICT_FOR_DEMAND ? 0 : retention->evict.unfinished;
     rv = retention_usage_scan(retention, update);
     cache_resize(&retention->usage.cache, evictable_space(retention));
     if (rv == 0)
         rv = rotate_parked(&batch);
     if (rv == 0)
-        rv = evict_in_order(&batch, needed, reach_of(retention, needed, urgency == FOR_PREFETCH),
+        rv = evict_in_order(&batch, needed, reach_of(retention, needed, purpose == EVICT_FOR_PREFETCH),
                             &is_exhausted);
-    if (rv == 0 && is_exhausted && batch.freed + batch.unsynced == 0 && urgency != FOR_PREFETCH) {
-        rv = search(&batch, needed, urgency == FOR_CALLER);
+    if (rv == 0 && is_exhausted && batch.freed + batch.unsynced == 0 && purpose != EVICT_FOR_PREFETCH) {
+        rv = search(&batch, needed);
         is_exhausted = retention->evict.stage == EVICT_STAGE_NONE;
     }
     update->reads += batch.cost;
     /* The disk gets the freed space back with the next sync. */
     update->sync = update->sync || batch.freed + batch.unsynced > 0;
-    if (rv == 0 && batch.freed + batch.unsynced == 0 && !is_exhausted && urgency == FOR_CALLER) {
+    if (rv == 0 && batch.freed + batch.unsynced == 0 && !is_exhausted && purpose == EVICT_FOR_DEMAND) {
         retention->evict.unfinished = needed;
         retention->evict.progress++;
         update->again = true;
@@ -383,11 +439,11 @@ static bool expects_archiving(struct gossip_retention *retention)
     return is_expected;
 }
 
-static int evict_now(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
+static int evict_now(struct gossip_retention *retention, uint64_t bytes, enum retention_evict_purpose purpose,
                      struct gossip_update *update)
 {
-    const int rv = evict_batch(retention, bytes, is_prefetch ? FOR_PREFETCH : FOR_CALLER, update);
-    if (rv != REPLICA_E_NOSPACE || is_prefetch)
+    const int rv = evict_batch(retention, bytes, purpose, update);
+    if (rv != REPLICA_E_NOSPACE || purpose != EVICT_FOR_DEMAND)
         return rv;
     if (retention_bundles_press(retention, update) || expects_archiving(retention))
         return REPLICA_E_BUSY;
@@ -398,45 +454,48 @@ static int evict_now(struct gossip_retention *retention, uint64_t bytes, bool is
     return retention->evict.has_garbage ? REPLICA_E_BUSY : rv;
 }
 
+/* context: one of retention->evict.orders. */
 static int run_for_callers(struct gossip_retention *retention, const struct retention_order *order,
                            struct gossip_update *update)
 {
-    struct retention_evict_order *asked = &retention->evict.orders[order->option];
+    struct retention_evict_order *asked = order->context;
+    const enum retention_evict_purpose purpose =
+        (enum retention_evict_purpose)(asked - retention->evict.orders);
+
     retention->evict.is_exhausted = false;
-    const int rv = evict_now(retention, asked->bytes, order->option, update);
+    const int rv = evict_now(retention, asked->bytes, purpose, update);
     *asked = (struct retention_evict_order){.refusal = rv,
                                             .is_exhausted = retention->evict.is_exhausted,
                                             .until_ms = retention->usage.cache.now_ms + REFUSAL_MS};
 
-    /* Every fetch that lacks space now asks again. A prefetch cannot get what a demand was refused, so its
+    /* Every fetch that lacks space now asks again. A later purpose cannot get what this one was refused, so its
      * refusal stays. Otherwise the two would take turns at ordering, and wake each other without a pause. */
-    if (rv != 0 && !order->option)
-        retention->evict.orders[true].is_told = false;
+    for (size_t later = purpose + 1; rv != 0 && later < EVICT_PURPOSES; later++)
+        retention->evict.orders[later].is_told = false;
 
     gossip_swarm_note_space(retention->swarm);
     update->again = true;
     return 0;
 }
 
-int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
-                        struct gossip_update *update)
+int retention_evict_for(struct gossip_retention *retention, uint64_t bytes,
+                        enum retention_evict_purpose purpose, struct gossip_update *update)
 {
-    struct retention_evict_order *asked = &retention->evict.orders[is_prefetch];
+    struct retention_evict_order *asked = &retention->evict.orders[purpose];
     if (retention->running->failed != 0)
         return REPLICA_E_NOSPACE;
     if (retention->evict.limit == 0)
-        return !is_prefetch && retention_bundles_press(retention, update) ? REPLICA_E_BUSY
-                                                                          : REPLICA_E_NOSPACE;
+        return purpose == EVICT_FOR_DEMAND && retention_bundles_press(retention, update) ? REPLICA_E_BUSY
+                                                                                         : REPLICA_E_NOSPACE;
     if (retention->orders.are_running)
-        return evict_now(retention, bytes, is_prefetch, update);
+        return evict_now(retention, bytes, purpose, update);
     if (asked->refusal != 0) {
         asked->is_told = true;
         retention->evict.is_exhausted = asked->is_exhausted;
         return asked->refusal;
     }
     if (asked->bytes == 0)
-        retention_orders_add(retention, &(struct retention_order){run_for_callers, .option = is_prefetch},
-                             update);
+        retention_orders_add(retention, &(struct retention_order){run_for_callers, .context = asked}, update);
     if (bytes >= asked->bytes)
         asked->bytes = bytes > 0 ? bytes : 1;
     return REPLICA_E_AGAIN;
@@ -487,8 +546,8 @@ static bool needs_survey(const struct gossip_retention *retention, uint64_t byte
            retention_kept_is_known_of_seats(retention);
 }
 
-int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
-                              struct gossip_update *update)
+int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes,
+                              enum retention_evict_purpose purpose, struct gossip_update *update)
 {
     struct batch batch = {.retention = retention, .update = update};
     struct replica_contents_totals totals;
@@ -496,18 +555,18 @@ int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes
     replica_contents_totals(retention->contents, &totals);
     if (bytes > totals.reserved && needs_survey(retention, bytes))
         rv = survey_evictable(&batch, bytes - totals.reserved);
-    if (rv == REPLICA_E_NOSPACE && !is_prefetch &&
+    if (rv == REPLICA_E_NOSPACE && purpose == EVICT_FOR_DEMAND &&
         (retention_bundles_press(retention, update) || expects_archiving(retention)))
         return REPLICA_E_BUSY;
     if (rv == REPLICA_E_NOSPACE)
         retention_collect_soon(retention, update);
-    return rv != 0 ? rv : retention_evict_for(retention, bytes, is_prefetch, update);
+    return rv != 0 ? rv : retention_evict_for(retention, bytes, purpose, update);
 }
 
 static int run_unfinished(struct gossip_retention *retention, const struct retention_order *order,
                           struct gossip_update *update)
 {
-    const int rv = evict_batch(retention, order->bytes, FOR_CALLER, update);
+    const int rv = evict_batch(retention, order->bytes, EVICT_FOR_DEMAND, update);
     return rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY ? 0 : rv;
 }
 
@@ -527,14 +586,14 @@ static int evict_beyond_quota(struct batch *batch, uint64_t excess)
         struct cache_entry *victim = cache_victim(cache, reach_now(batch, excess));
         if (victim == NULL)
             break;
-        rv = evict_entry(batch, victim, false);
+        rv = evict_entry(batch, victim, EVICT_STAGE_NONE);
     }
     return rv;
 }
 
 int retention_evict_excess(struct gossip_retention *retention, uint64_t bytes, struct gossip_update *update)
 {
-    struct batch batch = {.retention = retention, .update = update};
+    struct batch batch = {.retention = retention, .update = update, .purpose = EVICT_FOR_LIMIT};
 
     if (!retention_kept_is_known_of_seats(retention))
         return 0;
@@ -559,7 +618,7 @@ static int run_for_limit(struct gossip_retention *retention, const struct retent
     replica_contents_totals(retention->contents, &totals);
     if (totals.bytes <= evict->limit) /* Earlier orders have freed enough. */
         return 0;
-    const int rv = evict_batch(retention, totals.bytes - evict->limit, FOR_LIMIT, update);
+    const int rv = evict_batch(retention, totals.bytes - evict->limit, EVICT_FOR_LIMIT, update);
     evict->at_ms = retention->usage.cache.now_ms +
                    (rv == REPLICA_E_NOSPACE ? REST_MS + totals.count / REST_CONTENTS_PER_MS : STEP_MS);
     gossip_update_wake(update, evict->at_ms);

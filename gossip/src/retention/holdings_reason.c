@@ -18,7 +18,7 @@
 #define ATTRIBUTED                                                                                           \
     (RETENTION_VERSION | RETENTION_OVERLAY | RETENTION_COMMIT | RETENTION_IN_FLIGHT |                        \
      RETENTION_UNCOMMITTED | RETENTION_NEED | RETENTION_SEAT | RETENTION_UNCOVERED | RETENTION_RESCUE |      \
-     RETENTION_BUNDLE | RETENTION_PIN | RETENTION_OPEN)
+     RETENTION_BUNDLE | RETENTION_PIN | RETENTION_POOL | RETENTION_OPEN)
 /* These only delay the deletion of cached or unreferenced data. */
 #define TRANSIENT (RETENTION_FETCH | RETENTION_UNVERSIONED | RETENTION_ALONE | RETENTION_WANTED)
 /* WANTED stays the last reason (reasons.c), so a new one fails this check. */
@@ -142,7 +142,7 @@ int retention_holdings_reason_find(const struct gossip_retention *retention, con
     struct gossip_holding holding =
         judge(retention, &facts, viewer, gossip_quorum_refers(retention->quorum, volume, content));
     if (holding.reason == GOSSIP_HOLDING_CACHE)
-        rv = retention_pins_keep(retention, content, &holds);
+        rv = retention_pins_keep(retention, PIN_ANY, content, &holds);
     else if (holding.reason == GOSSIP_HOLDING_UNREFERENCED &&
              bundle_find(retention->replication, NULL, content) != NULL)
         holding.reason = GOSSIP_HOLDING_CACHE;

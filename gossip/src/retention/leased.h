@@ -144,6 +144,8 @@ bool retention_opened_may_read(const struct gossip_retention *retention, const s
 /* Whether a file with this content is open here, and a voter keeps the data for it. */
 bool retention_opened_is_copy(const struct gossip_retention *retention,
                               const struct replica_content_id *content);
+/* Whether a program had the content open at the last scan. */
+bool retention_opened_has(const struct gossip_retention *retention, const struct replica_content_id *content);
 enum gossip_open_state retention_opened_state(const struct gossip_retention *retention,
                                               const struct replica_id *volume,
                                               const struct replica_content_id *content);

@@ -423,6 +423,15 @@ bool retention_opened_is_copy(const struct gossip_retention *retention,
     return false;
 }
 
+bool retention_opened_has(const struct gossip_retention *retention, const struct replica_content_id *content)
+{
+    REPLICA_TABLE_MATCHES (struct opened_file, file, &retention->opened.files, slot,
+                           hash_of(retention, content))
+        if (!file->open.yields && replica_content_id_equal(&file->open.content, content))
+            return true;
+    return false;
+}
+
 static bool may_be_leased(const struct opened_file *file)
 {
     return file != NULL && (file->state == GOSSIP_OPEN_UNLEASED || file->state == GOSSIP_OPEN_LEASED);

@@ -31,7 +31,8 @@ int retention_orders_run(struct gossip_retention *retention, struct gossip_updat
 void retention_orders_drop(struct gossip_retention *retention)
 {
     retention->orders.n = 0;
-    retention->evict.orders[false].bytes = retention->evict.orders[true].bytes = 0;
+    for (size_t i = 0; i < EVICT_PURPOSES; i++)
+        retention->evict.orders[i].bytes = 0;
 }
 
 int retention_orders_delete(struct gossip_retention *retention, const struct retention_order *order,

@@ -10,6 +10,9 @@
  *
  * The pin of a version has a reserved path (replica/pin_path.h).
  *
+ * The pins of this node's pools are copies of those in the registry (gossip/pool.h), and are not stored again. After a
+ * restart, their targets are unprotected until the node has reported them.
+ *
  * While a volume is deleted, its pins rest: nobody could read what they keep, or name the volume to end
  * them. */
 #include "retention/retention.h"
@@ -104,18 +107,25 @@ static void want_trees(const struct gossip_retention *retention, const struct re
 }
 
 /* The new pin has no targets. Errors: NOSPACE, or of one that is held BUSY (there are too many); NOMEM. */
-static int add_pin(struct gossip_retention *retention, const struct replica_id *volume,
-                   struct replica_path path, uint64_t token, struct retention_pin **ret_pin)
+static int add_pin(struct gossip_retention *retention, enum retention_pin_kind kind,
+                   const struct replica_id *volume, struct replica_path path, uint64_t token,
+                   struct retention_pin **ret_pin)
 {
     struct retention_pins *pins = &retention->pins;
     struct retention_pin *pin;
-    if (token == 0 && pins->lasting_n == GOSSIP_PINS_MAX)
+
+    assert((kind == PIN_HELD) == (token != 0));
+
+    if (kind == PIN_OWN && pins->lasting_n - pins->pool_n == GOSSIP_PINS_MAX)
         return REPLICA_E_NOSPACE;
-    if (token != 0 && pins->n - pins->lasting_n == GOSSIP_PINS_HELD_MAX)
+    if (kind == PIN_POOL && pins->pool_n == GOSSIP_PINS_POOL_MAX)
+        return REPLICA_E_NOSPACE;
+    if (kind == PIN_HELD && pins->n - pins->lasting_n == GOSSIP_PINS_HELD_MAX)
         return REPLICA_E_BUSY;
     if (replica_grow(&pins->items, pins->n, &pins->capacity, sizeof(struct retention_pin *)) != 0 ||
         (pin = malloc(sizeof *pin + path.size)) == NULL)
         return REPLICA_E_NOMEM;
+    pin->kind = kind;
     pin->volume = *volume;
     pin->token = token;
     pin->targets = (struct replica_path_set){0};
@@ -127,6 +137,8 @@ static int add_pin(struct gossip_retention *retention, const struct replica_id *
         pins->items[pins->n - 1] = pins->items[pins->lasting_n];
         pins->items[pins->lasting_n++] = pin;
     }
+    if (kind == PIN_POOL)
+        pins->pool_n++;
     want_trees(retention, pin);
     *ret_pin = pin;
     return 0;
@@ -135,6 +147,8 @@ static int add_pin(struct gossip_retention *retention, const struct replica_id *
 static void drop(struct retention_pins *pins, size_t i)
 {
     assert(i < pins->n);
+    if (pins->items[i]->kind == PIN_POOL)
+        pins->pool_n--;
     replica_path_set_close(&pins->items[i]->targets);
     free(pins->items[i]);
     if (i < pins->lasting_n) {
@@ -181,7 +195,7 @@ int retention_pins_load(struct gossip_retention *retention)
         memcpy(volume.bytes, scan.rest, sizeof volume.bytes);
         scan.rv = path.size > REPLICA_PATH_MAX || !replica_path_is_canonical(path.text, path.size)
                       ? REPLICA_E_CORRUPT
-                      : add_pin(retention, &volume, path, 0, &pin);
+                      : add_pin(retention, PIN_OWN, &volume, path, 0, &pin);
         if (scan.rv == 0)
             scan.rv = load_targets(pin, retention->log);
     }
@@ -190,11 +204,12 @@ int retention_pins_load(struct gossip_retention *retention)
 
 /* Requests */
 
-static struct retention_pin *find_lasting(const struct retention_pins *pins, const struct replica_id *volume,
-                                          struct replica_path path)
+static struct retention_pin *find_lasting(const struct retention_pins *pins, enum retention_pin_kind kind,
+                                          const struct replica_id *volume, struct replica_path path)
 {
     for (size_t i = 0; i < pins->lasting_n; i++)
-        if (replica_id_equal(&pins->items[i]->volume, volume) && is_same(path_of(pins->items[i]), path))
+        if (pins->items[i]->kind == kind && replica_id_equal(&pins->items[i]->volume, volume) &&
+            is_same(path_of(pins->items[i]), path))
             return pins->items[i];
     return NULL;
 }
@@ -231,7 +246,7 @@ static void store_targets(const struct retention_pin *pin, const struct replica_
     replica_buffer_close(&after);
 }
 
-/* Gives the pin a copy of the request's targets, and stores a pin that lasts. Errors: NOMEM. */
+/* Gives the pin a copy of the request's targets, and stores one of this node's own pins. Errors: NOMEM. */
 static int set_targets(struct retention_pin *pin, const struct gossip_peer_request *request,
                        struct gossip_update *update)
 {
@@ -239,7 +254,7 @@ static int set_targets(struct retention_pin *pin, const struct gossip_peer_reque
     const int rv = copy_targets(request->targets, &targets);
     if (rv != 0)
         return rv;
-    if (!request->held)
+    if (pin->kind == PIN_OWN)
         store_targets(pin, &targets, request->updates, &update->log);
     replica_path_set_close(&pin->targets);
     pin->targets = targets;
@@ -249,11 +264,18 @@ static int set_targets(struct retention_pin *pin, const struct gossip_peer_reque
 int retention_pins_add(struct gossip_retention *retention, const struct gossip_peer_request *request,
                        struct gossip_update *update)
 {
-    struct retention_pin *pin =
-        request->held ? NULL : find_lasting(&retention->pins, &request->volume, request->path);
+    const enum retention_pin_kind kind = request->is_for_pool ? PIN_POOL : PIN_OWN;
+    struct retention_pin *pin = NULL;
     int rv = 0;
-    if (pin == NULL && !request->updates)
-        rv = add_pin(retention, &request->volume, request->path, request->held ? request->token : 0, &pin);
+
+    assert(request->updates || !request->is_for_pool);
+
+    if (request->held)
+        rv = add_pin(retention, PIN_HELD, &request->volume, request->path, request->token, &pin);
+    else if ((pin = find_lasting(&retention->pins, kind, &request->volume, request->path)) == NULL &&
+             !request->updates)
+        rv = add_pin(retention, PIN_OWN, &request->volume, request->path, 0, &pin);
+
     if (rv == REPLICA_E_NOSPACE || rv == REPLICA_E_BUSY) {
         quorum_answer_code(update, request->token, rv,
                            rv == REPLICA_E_BUSY
@@ -271,13 +293,13 @@ int retention_pins_add(struct gossip_retention *retention, const struct gossip_p
     return 0;
 }
 
-/* Ends those of volume at and below dir; returns how many. */
+/* Ends this node's own pins of volume at and below dir; returns how many. */
 static uint64_t unpin(struct retention_pins *pins, const struct replica_id *volume, struct replica_path dir,
                       struct gossip_update *update)
 {
     uint64_t count = 0;
     for (size_t i = pins->lasting_n; i-- > 0;) {
-        if (!replica_id_equal(&pins->items[i]->volume, volume) ||
+        if (pins->items[i]->kind != PIN_OWN || !replica_id_equal(&pins->items[i]->volume, volume) ||
             !is_at_or_below(path_of(pins->items[i]), dir))
             continue;
         delete_parts(pins->items[i], 0, &update->log);
@@ -307,10 +329,86 @@ void retention_pins_cancel(struct gossip_retention *retention, uint64_t token)
         }
 }
 
+/* The pins of pools */
+
+/* The volume's pins for the pools of this node. A deleted volume has none. */
+static struct gossip_pool_pins find_wanted(const struct gossip_retention *retention,
+                                           const struct replica_id *id)
+{
+    const struct gossip_volume *volume = gossip_control_volume(retention->control, id);
+    struct gossip_pool_pins wanted = {0};
+    struct gossip_member_record self;
+    struct gossip_pool_pin pin;
+
+    if (volume == NULL || volume->deleted)
+        return wanted;
+
+    gossip_member_self(retention->member, &self);
+    for (size_t cursor = 0; gossip_pool_pins_next(&volume->pool_pins, &cursor, &pin);)
+        if (gossip_pool_is_among(pin.pool, self.pools))
+            (void)gossip_pool_pins_add(&wanted, &pin);
+    return wanted;
+}
+
+static bool has_path(const struct gossip_pool_pins *pins, struct replica_path path)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct gossip_pool_pin pin;
+
+    for (size_t cursor = 0; gossip_pool_pins_next(pins, &cursor, &pin);)
+        if (is_same(gossip_pool_pin_path(&pin, text), path))
+            return true;
+    return false;
+}
+
+static void drop_unwanted(struct gossip_retention *retention, const struct replica_id *volume,
+                          const struct gossip_pool_pins *wanted)
+{
+    struct retention_pins *pins = &retention->pins;
+    const size_t before_n = pins->pool_n;
+
+    for (size_t i = pins->lasting_n; i-- > 0 && pins->pool_n > 0;) {
+        const struct retention_pin *pin = pins->items[i];
+
+        if (pin->kind == PIN_POOL && replica_id_equal(&pin->volume, volume) &&
+            !has_path(wanted, path_of(pin)))
+            drop(pins, i);
+    }
+
+    if (pins->pool_n < before_n)
+        retention_evict_reconsider(retention);
+}
+
+int retention_pins_follow(struct gossip_retention *retention, const struct replica_id *volume)
+{
+    const struct gossip_pool_pins wanted = find_wanted(retention, volume);
+    char text[REPLICA_PATH_MAX + 1];
+    struct gossip_pool_pin pin;
+
+    drop_unwanted(retention, volume, &wanted);
+
+    for (size_t cursor = 0; gossip_pool_pins_next(&wanted, &cursor, &pin);) {
+        const struct replica_path path = gossip_pool_pin_path(&pin, text);
+        struct retention_pin *added;
+
+        /* Two pools of this node may have pinned the same path. */
+        if (find_lasting(&retention->pins, PIN_POOL, volume, path) != NULL)
+            continue;
+
+        /* A pin beyond the limit is left out, and the node reports it as refused. */
+        if (add_pin(retention, PIN_POOL, volume, path, 0, &added) == REPLICA_E_NOMEM)
+            return REPLICA_E_NOMEM;
+    }
+    return 0;
+}
+
+/* Deleted volumes */
+
 void retention_pins_forget(struct gossip_retention *retention, const struct replica_id *volume,
                            struct gossip_update *update)
 {
     (void)unpin(&retention->pins, volume, (struct replica_path){"", 0}, update);
+    drop_unwanted(retention, volume, &(struct gossip_pool_pins){0});
 }
 
 static bool is_deleted(const struct gossip_retention *retention, const struct replica_id *volume)
@@ -323,8 +421,10 @@ struct gossip_pin retention_pins_at(const struct gossip_retention *retention, si
 {
     const struct retention_pin *pin = retention->pins.items[i];
     assert(i < retention->pins.lasting_n);
-    return (struct gossip_pin){
-        .volume = pin->volume, .path = path_of(pin), .rests = is_deleted(retention, &pin->volume)};
+    return (struct gossip_pin){.volume = pin->volume,
+                               .path = path_of(pin),
+                               .rests = is_deleted(retention, &pin->volume),
+                               .is_of_pool = pin->kind == PIN_POOL};
 }
 
 /* What they keep */
@@ -335,9 +435,14 @@ struct look {
     const struct replica_id *volume;
     const struct replica_map *map;
     const struct retention_pin *pin; /* of a commit, a time, or a tag in a layer */
-    size_t pins_n;                   /* Only the first pins count. The lasting ones precede the held ones. */
+    unsigned kinds;                  /* Only pins of these kinds count. */
     size_t names;
 };
+
+static bool counts(const struct look *look, const struct retention_pin *pin, const struct replica_id *volume)
+{
+    return (pin->kind & look->kinds) != 0 && replica_id_equal(&pin->volume, volume);
+}
 
 static bool is_target(const struct retention_pin *pin, struct replica_path name)
 {
@@ -370,8 +475,8 @@ static int is_name_pinned(void *context, struct replica_path name)
     const struct retention_pins *pins = &look->retention->pins;
     if (++look->names > NAMES_LOOKED_AT)
         return 1;
-    for (size_t i = 0; i < look->pins_n; i++)
-        if (replica_id_equal(&pins->items[i]->volume, look->volume) && keeps_name(look, pins->items[i], name))
+    for (size_t i = 0; i < pins->n; i++)
+        if (counts(look, pins->items[i], look->volume) && keeps_name(look, pins->items[i], name))
             return 1;
     return 0;
 }
@@ -408,7 +513,7 @@ static int is_pinned_in_version(struct look *look, const struct retention_pin *p
 {
     struct replica_pin_path parts;
     const struct replica_view *view;
-    if (!replica_id_equal(&pin->volume, look->volume) || !replica_tag_is_reserved(path_of(pin)))
+    if (!counts(look, pin, look->volume) || !replica_tag_is_reserved(path_of(pin)))
         return 0;
     parts = replica_pin_path_split(path_of(pin));
     view = parts.is_cut ? replica_pin_path_view(look->retention->views, look->volume, &parts) : NULL;
@@ -426,28 +531,33 @@ static int is_pinned_in(void *context, const struct replica_id *volume)
     const struct attached_volume *attached = attached_volume_find(look->retention->table, volume);
     size_t i = 0;
     int rv;
-    while (i < look->pins_n && !replica_id_equal(&pins->items[i]->volume, volume))
+    while (i < pins->n && !counts(look, pins->items[i], volume))
         i++;
-    if (i == look->pins_n || attached == NULL || is_deleted(look->retention, volume))
+    if (i == pins->n || attached == NULL || is_deleted(look->retention, volume))
         return 0;
     look->volume = volume;
     look->names = 0;
     look->map = replica_volume_map(attached->volume);
     rv = replica_map_reference_current_names(look->map, look->content, is_name_pinned, look);
-    for (; rv == 0 && i < look->pins_n; i++)
+    for (; rv == 0 && i < pins->n; i++)
         rv = is_pinned_in_version(look, pins->items[i]);
     return rv;
 }
 
-static int is_pinned_by_first(const struct gossip_retention *retention, size_t pins_n,
-                              const struct replica_content_id *content, bool *ret_pinned)
+static bool has_kinds(const struct retention_pins *pins, unsigned kinds)
 {
-    struct look look = {.retention = retention, .content = content, .pins_n = pins_n};
+    return ((kinds & PIN_OWN) != 0 && pins->lasting_n > pins->pool_n) ||
+           ((kinds & PIN_POOL) != 0 && pins->pool_n > 0) ||
+           ((kinds & PIN_HELD) != 0 && pins->n > pins->lasting_n);
+}
 
-    assert(pins_n <= retention->pins.n);
+int retention_pins_keep(const struct gossip_retention *retention, unsigned kinds,
+                        const struct replica_content_id *content, bool *ret_pinned)
+{
+    struct look look = {.retention = retention, .content = content, .kinds = kinds};
 
     *ret_pinned = false;
-    if (pins_n == 0)
+    if (!has_kinds(&retention->pins, kinds))
         return 0;
 
     int rv = replica_map_reference_volumes(retention->map, content, is_pinned_in, &look);
@@ -455,16 +565,4 @@ static int is_pinned_by_first(const struct gossip_retention *retention, size_t p
         rv = replica_layer_each_volume(retention->log, content, is_pinned_in, &look);
     *ret_pinned = rv > 0;
     return rv > 0 ? 0 : rv;
-}
-
-int retention_pins_keep(const struct gossip_retention *retention, const struct replica_content_id *content,
-                        bool *ret_pinned)
-{
-    return is_pinned_by_first(retention, retention->pins.n, content, ret_pinned);
-}
-
-int retention_pins_keep_lasting(const struct gossip_retention *retention,
-                                const struct replica_content_id *content, bool *ret_pinned)
-{
-    return is_pinned_by_first(retention, retention->pins.lasting_n, content, ret_pinned);
 }

@@ -133,7 +133,12 @@ static int find_in_volumes(struct search *search, bool *ret_holds)
 
 static int find_pin(struct search *search, bool *ret_holds)
 {
-    return retention_pins_keep(search->retention, search->content, ret_holds);
+    return retention_pins_keep(search->retention, PIN_OWN | PIN_HELD, search->content, ret_holds);
+}
+
+static int find_pool(struct search *search, bool *ret_holds)
+{
+    return retention_pins_keep(search->retention, PIN_POOL, search->content, ret_holds);
 }
 
 static int find_bundle(struct search *search, bool *ret_holds)
@@ -177,6 +182,8 @@ static const struct {
     {RETENTION_UNCOVERED, find_in_volumes, OF_UNVERSIONED},
     {RETENTION_RESCUE, find_in_volumes, OF_UNVERSIONED},
     {RETENTION_PIN, find_pin, OF_UNVERSIONED},
+    /* Somebody else has made that pin, so it must not break the programs of this machine. */
+    {RETENTION_POOL, find_pool, OF_UNVERSIONED | RETENTION_BY_DEMAND},
     /* The size limit holds even while the voters are offline. */
     {RETENTION_ALONE, find_in_volumes, OF_UNVERSIONED | RETENTION_BY_EVICTION},
     /* For copies, SEAT and UNVERSIONED decide. */
@@ -258,7 +265,7 @@ int retention_reasons_evict(struct gossip_retention *retention, const struct ret
     int rv;
     assert(verdict->reasons == 0);
     assert(retention->orders.are_running);
-    assert(verdict->caller == RETENTION_BY_EVICTION);
+    assert((verdict->caller & RETENTION_BY_EVICTION) != 0);
     rv = replica_contents_evict(retention->contents, &verdict->content, range, is_forced, ret_evicted);
     if (rv != 0)
         return rv;

@@ -23,10 +23,11 @@ enum retention_reason {
     RETENTION_UNCOVERED = 1 << 9,   /* It is in no backlog, but this voter knows no location in the bucket. */
     RETENTION_RESCUE = 1 << 10,     /* The cluster has lost its volume, or some of that volume's commits. */
     RETENTION_PIN = 1 << 11,        /* A pinned path leads to it. */
-    RETENTION_ALONE = 1 << 12,  /* So many voters are offline that this may be the only copy within reach. */
-    RETENTION_OPEN = 1 << 13,   /* A node has the file open, and holds a lease on it here (leased.h). */
-    RETENTION_BUNDLE = 1 << 14, /* It is a segment of metadata that other nodes may fetch (bundles.h). */
-    RETENTION_WANTED = 1 << 15, /* A fetch needs all of its chunks at once. */
+    RETENTION_POOL = 1 << 12,       /* A path that is pinned for a pool of this node leads to it. */
+    RETENTION_ALONE = 1 << 13,  /* So many voters are offline that this may be the only copy within reach. */
+    RETENTION_OPEN = 1 << 14,   /* A node has the file open, and holds a lease on it here (leased.h). */
+    RETENTION_BUNDLE = 1 << 15, /* It is a segment of metadata that other nodes may fetch (bundles.h). */
+    RETENTION_WANTED = 1 << 16, /* A fetch needs all of its chunks at once. */
 };
 
 enum retention_caller {
@@ -36,6 +37,7 @@ enum retention_caller {
     RETENTION_BY_HISTORY = 1 << 3,    /* data of versions that have expired or were freed */
     RETENTION_BY_PURGE = 1 << 4,      /* data of purged files */
     RETENTION_BY_BUCKET = 1 << 5,     /* the copy in one volume's bucket */
+    RETENTION_BY_DEMAND = 1 << 6,     /* with EVICTION: a write or a read has found no other space */
 };
 
 /* It is valid until the step adds a reference, or ends. */

@@ -311,8 +311,8 @@ int retention_reclaim_for_commit(struct gossip_retention *retention, uint64_t by
     struct reclaim_run *run = &retention->reclaim.run;
     int rv;
     retention->evict.is_exhausted = false;
-    rv = is_fetch ? retention_evict_for_fetch(retention, bytes, false, update)
-                  : retention_evict_for(retention, bytes, false, update);
+    rv = is_fetch ? retention_evict_for_fetch(retention, bytes, EVICT_FOR_DEMAND, update)
+                  : retention_evict_for(retention, bytes, EVICT_FOR_DEMAND, update);
     if ((rv != REPLICA_E_NOSPACE && (rv != REPLICA_E_BUSY || !retention->evict.is_exhausted)) ||
         retention->running->failed != 0)
         return rv;
@@ -347,8 +347,9 @@ static int make_space(struct gossip_retention *retention, const struct retention
                       struct gossip_update *update)
 {
     gossip_update_answer(update, order->token,
-                         order->option ? retention_reclaim_for_commit(retention, order->bytes, false, update)
-                                       : retention_evict_for(retention, order->bytes, false, update),
+                         order->option
+                             ? retention_reclaim_for_commit(retention, order->bytes, false, update)
+                             : retention_evict_for(retention, order->bytes, EVICT_FOR_DEMAND, update),
                          NULL, false);
     return 0;
 }

@@ -79,9 +79,12 @@ static int release_one(struct gossip_retention *retention, const struct retentio
     if (rv != 0)
         return rv == REPLICA_E_BUSY || rv == REPLICA_E_ABSENT ? 0 : rv;
     released->contents += verdict.reasons == 0;
+    if (verdict.reasons == 0 && retention_opened_has(retention, &order->content))
+        released->open_bytes += bytes;
     *(verdict.reasons == 0                 ? &released->bytes
       : verdict.reasons == RETENTION_SEAT  ? &released->seat_bytes
       : verdict.reasons == RETENTION_PIN   ? &released->pin_bytes
+      : verdict.reasons == RETENTION_POOL  ? &released->pin_bytes
       : verdict.reasons == RETENTION_ALONE ? &released->alone_bytes
                                            : &released->use_bytes) += bytes;
     return 0;

@@ -28,6 +28,19 @@ static const struct gossip_rpc_handler LEASE_HANDLERS[] = {
     {0},
 };
 
+static int follow_registry(struct gossip_retention *retention)
+{
+    int rv = 0;
+
+    for (size_t i = 0; rv == 0 && i < gossip_control_volumes(retention->control); i++) {
+        const struct gossip_volume *volume = gossip_control_volume_at(retention->control, i);
+
+        if (volume->pool_pins.size > 0)
+            rv = retention_pins_follow(retention, &volume->id);
+    }
+    return rv;
+}
+
 int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t seed)
 {
     gossip_rpc_serve(retention->rpc, retention_shown_handlers, retention);
@@ -35,6 +48,8 @@ int retention_open(struct gossip_retention *retention, uint64_t limit, uint64_t 
     gossip_rpc_serve(retention->rpc, retention_history_handlers, retention);
     gossip_rpc_serve(retention->rpc, LEASE_HANDLERS, retention);
     int rv = retention_pins_load(retention);
+    if (rv == 0)
+        rv = follow_registry(retention);
     if (rv == 0)
         rv = retention_leased_load(retention, seed);
     retention->evict.limit = limit;
@@ -63,7 +78,7 @@ void retention_begin_step(struct gossip_retention *retention, uint64_t now_ms)
 {
     cache_set_time(&retention->usage.cache, now_ms);
     retention_orders_drop(retention);
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < EVICT_PURPOSES; i++) {
         struct retention_evict_order *order = &retention->evict.orders[i];
         if (order->is_told || now_ms >= order->until_ms)
             *order = (struct retention_evict_order){0};
@@ -110,6 +125,7 @@ void retention_check_invariants(const struct gossip_retention *retention)
     if (collect->now_n > 1) /* it is searched by halves in the next pass */
         assert(replica_content_id_compare(&collect->now[collect->now_n - 2],
                                           &collect->now[collect->now_n - 1]) < 0);
+    assert(pins->pool_n <= pins->lasting_n);
     assert(pins->lasting_n <= pins->n);
     for (size_t i = 0; i < pins->n; i++)
         assert((pins->items[i]->token == 0) == (i < pins->lasting_n));

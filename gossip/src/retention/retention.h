@@ -45,7 +45,17 @@ enum retention_evict_stage {
     EVICT_STAGE_KEPT,
     EVICT_STAGE_PINNED,
     EVICT_STAGE_BUSY,
+    EVICT_STAGE_POOL,
     EVICT_STAGE_FORCED
+};
+
+/* What space is needed for. Each may take whatever the later ones may. */
+enum retention_evict_purpose {
+    EVICT_FOR_DEMAND, /* a write or a read */
+    EVICT_FOR_LIMIT,
+    EVICT_FOR_POOL,
+    EVICT_FOR_PREFETCH,
+    EVICT_PURPOSES
 };
 
 /* How much could be evicted at most. */
@@ -75,9 +85,9 @@ struct retention_evict {
     bool has_garbage;     /* The last search met a content that nothing references. */
     uint64_t searched_ms; /* when the stage PINNED last ended; 0: it is due */
     uint64_t unfinished;  /* bytes that a caller needs, and that timer steps go on looking for */
-    uint64_t progress;
+    uint64_t progress, pool_yields; /* as in struct gossip_cache_status */
     struct retention_survey survey;
-    struct retention_evict_order orders[2]; /* by is_prefetch */
+    struct retention_evict_order orders[EVICT_PURPOSES];
 };
 
 /* quota.c */
@@ -111,8 +121,16 @@ struct retention_release {
     struct gossip_released named; /* of a request that names its contents, which takes one step */
 };
 
+enum retention_pin_kind {
+    PIN_OWN = 1 << 0,  /* It was made on this node, which stores it. */
+    PIN_POOL = 1 << 1, /* The registry has it. */
+    PIN_HELD = 1 << 2, /* It ends with a request. */
+    PIN_ANY = PIN_OWN | PIN_POOL | PIN_HELD,
+};
+
 /* What an operator wants kept, though it is only cached. */
 struct retention_pin {
+    enum retention_pin_kind kind;
     struct replica_id volume;
     uint64_t token;                  /* of who holds it for a while; 0: it lasts */
     struct replica_path_set targets; /* where the symbolic links in path and below it lead */
@@ -122,6 +140,7 @@ struct retention_pin {
 struct retention_pins {
     struct retention_pin **items; /* those that last come first */
     size_t n, lasting_n, capacity;
+    size_t pool_n; /* of those that last */
 };
 
 /* Erasing what a deleted volume has left. */
@@ -244,11 +263,11 @@ void retention_evict(struct gossip_retention *retention, struct gossip_time time
 /* Within an order, evicts about so many bytes and returns 0 if anything was freed. Within a step, orders that and returns
  * AGAIN: a TIMER step follows at once, in which the caller finds the space, or gets the error by calling again. Errors: BUSY
  * (a later call may succeed, for example after garbage was collected), NOSPACE, IO, NOMEM. */
-int retention_evict_for(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
-                        struct gossip_update *update);
+int retention_evict_for(struct gossip_retention *retention, uint64_t bytes,
+                        enum retention_evict_purpose purpose, struct gossip_update *update);
 /* The same as make_space of gossip_swarm_directory. It evicts nothing if pins and seats leave too little for a large fetch. */
-int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes, bool is_prefetch,
-                              struct gossip_update *update);
+int retention_evict_for_fetch(struct gossip_retention *retention, uint64_t bytes,
+                              enum retention_evict_purpose purpose, struct gossip_update *update);
 /* Sets the size of the cache, which shrinks as others take space on the disk. */
 void retention_evict_within(struct gossip_retention *retention, uint64_t limit_bytes);
 /* For an order: continues the policy's scan, and evicts about that many bytes in its order. bytes may be 0. */
@@ -338,12 +357,11 @@ void retention_pins_cancel(struct gossip_retention *retention, uint64_t token);
 /* The volume is gone for good. */
 void retention_pins_forget(struct gossip_retention *retention, const struct replica_id *volume,
                            struct gossip_update *update);
-/* Whether a pinned path leads to content now. */
-int retention_pins_keep(const struct gossip_retention *retention, const struct replica_content_id *content,
-                        bool *ret_pinned);
-/* The same, without the pins that calls hold while they run. */
-int retention_pins_keep_lasting(const struct gossip_retention *retention,
-                                const struct replica_content_id *content, bool *ret_pinned);
+/* The volume's record has changed: makes the pins of this node's pools those of the record. Errors: NOMEM. */
+int retention_pins_follow(struct gossip_retention *retention, const struct replica_id *volume);
+/* Whether a pinned path leads to content now. kinds: bits of enum retention_pin_kind. */
+int retention_pins_keep(const struct gossip_retention *retention, unsigned kinds,
+                        const struct replica_content_id *content, bool *ret_pinned);
 /* As gossip_peer_pin_at. */
 struct gossip_pin retention_pins_at(const struct gossip_retention *retention, size_t i);
 

@@ -181,7 +181,7 @@ static void apply_pins(struct gossip_retention *retention, const struct replica_
     struct cache *cache = &retention->usage.cache;
     bool is_pinned;
 
-    if (retention->quota.bytes == 0 || retention_pins_keep(retention, content, &is_pinned) != 0)
+    if (retention->quota.bytes == 0 || retention_pins_keep(retention, PIN_ANY, content, &is_pinned) != 0)
         return;
     if (!is_pinned && cache->table.lists[CACHE_PINNED].n == 0)
         return;
@@ -203,7 +203,7 @@ bool retention_usage_counts_toward_quota(const struct gossip_retention *retentio
 {
     bool is_pinned;
 
-    if (retention_pins_keep_lasting(retention, content, &is_pinned) != 0 || is_pinned)
+    if (retention_pins_keep(retention, PIN_OWN | PIN_POOL, content, &is_pinned) != 0 || is_pinned)
         return false;
     return !is_kept_by_seat(retention, content);
 }

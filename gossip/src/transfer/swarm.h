@@ -303,7 +303,7 @@ struct swarm_waiter {
     uint64_t received_bytes; /* of chunks that arrived from peers while it waited */
     uint16_t volume;
     bool range;
-    bool is_prefetch;
+    bool is_prefetch, is_for_pool;
     int refusal; /* why there was no space for it at the last attempt; 0: there was */
 };
 

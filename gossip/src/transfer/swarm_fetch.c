@@ -285,6 +285,7 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     waiter->due_ms = swarm->now_ms + SWARM_PROGRESS_MS;
     waiter->end = event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 ? 1 : UINT32_MAX;
     waiter->is_prefetch = event->is_prefetch;
+    waiter->is_for_pool = event->is_for_pool;
     if (event->kind == GOSSIP_SWARM_EVENT_WANT_RANGE && event->count > 0 && fetch->large != NULL) {
         waiter->range = true;
         waiter->cursor = event->first;

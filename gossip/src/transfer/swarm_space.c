@@ -59,6 +59,15 @@ static bool is_hopeless(const struct gossip_swarm *swarm, uint64_t lacking)
     return lacking > totals.bytes;
 }
 
+/* Whether anybody but the pin of a pool needs the whole content. */
+static bool has_other_demand(const struct swarm_fetch *fetch)
+{
+    REPLICA_LIST_EACH (const struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
+        if (!waiter->range && !waiter->is_prefetch && !waiter->is_for_pool)
+            return true;
+    return fetch->wants > 0;
+}
+
 /* AGAIN is no refusal: data is evicted after this step, and the fetch is then due again. */
 static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, uint64_t bytes,
                    bool is_prefetch, bool evicts)
@@ -73,6 +82,9 @@ static int reserve(struct gossip_swarm *swarm, const struct swarm_fetch *fetch, 
     if (fetch->wants > 0 && directory->make_space_for_commit != NULL &&
         fetch->wants > directory->count_doubtful_wants(directory->context, &fetch->content))
         return directory->make_space_for_commit(directory->context, lacking, swarm->update);
+    if (bytes == REPLICA_CONTENTS_ALL && !is_prefetch && !has_other_demand(fetch) &&
+        directory->make_space_for_pool != NULL)
+        return directory->make_space_for_pool(directory->context, lacking, swarm->update);
     return directory->make_space(directory->context, lacking, is_prefetch, swarm->update);
 }
 

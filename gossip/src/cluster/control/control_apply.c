@@ -23,6 +23,16 @@ static void write_change(struct gossip_control *control, const struct gossip_vol
     gossip_update_note(update, GOSSIP_NOTE_VOLUME, &volume->id, NULL, NULL);
 }
 
+/* A member of 0.7 may join the log once the last pin is gone, and then takes each of these entries for a success. So a change
+ * that cannot be applied counts as one too, and the members agree on the volume's index. */
+static void apply_pool_change(const struct gossip_pool_change *change, struct gossip_volume *volume)
+{
+    (void)gossip_pool_change_apply(change, &volume->pool_pins);
+
+    if (volume->pool_pins.size == 0)
+        volume->features &= ~GOSSIP_FEATURE_POOL_PINS;
+}
+
 static void apply_settings(const struct control_proposal *proposal, struct gossip_volume *volume)
 {
     const struct gossip_volume_bucket *bucket = &proposal->settings.bucket;
@@ -42,6 +52,8 @@ static void apply_settings(const struct control_proposal *proposal, struct gossi
         volume->history_ms = proposal->settings.history_ms;
     if (proposal->kind == CONTROL_SET && proposal->settings.has_frees_history)
         volume->frees_history = proposal->settings.frees_history;
+    if ((proposal->features & GOSSIP_FEATURE_POOL_PINS) != 0)
+        apply_pool_change(&proposal->settings.pool_change, volume);
 }
 
 /* A recovered volume is on its first voter alone. It starts in the middle of a change to all of them. */

@@ -97,6 +97,8 @@ uint32_t control_record_features_needed(const struct control_proposal *proposal)
             GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_VERSIONS | gossip_origin_features(&settings->origin);
     if (settings->has_quota)
         needed |= GOSSIP_FEATURE_VERSIONS | GOSSIP_FEATURE_QUOTAS;
+    if (settings->pool_change.pins.size > 0)
+        needed |= GOSSIP_FEATURE_POOL_PINS;
     if ((needed & GOSSIP_VOLUME_FEATURES) != 0 || settings->has_history ||
         (proposal->kind == CONTROL_SET && settings->has_frees_history))
         needed |= GOSSIP_FEATURE_VERSIONS;
@@ -214,6 +216,8 @@ void control_record_code_volume(struct replica_codec *c, struct gossip_volume *v
         control_origin_code(c, &volume->origin);
     if ((volume->features & GOSSIP_FEATURE_QUOTAS) != 0 && replica_codec_has_more(c, true))
         replica_codec_uint(c, &volume->quota, REPLICA_QUOTA_MAX);
+    if ((volume->features & GOSSIP_FEATURE_POOL_PINS) != 0 && replica_codec_has_more(c, true))
+        gossip_pool_pins_code(c, &volume->pool_pins);
     replica_codec_require(c, volume->deleted || volume->bucket.erasure == GOSSIP_ERASURE_NONE);
     replica_codec_end(c);
     replica_codec_require(c, !replica_id_is_zero(&volume->id) && volume->name[0] != '\0' &&
@@ -306,6 +310,10 @@ static void code_proposal_settings(struct replica_codec *c, struct control_propo
     if ((proposal->features & GOSSIP_FEATURE_QUOTAS) != 0 && record_has_fields(c, 2, true)) {
         replica_codec_bool(c, &proposal->settings.has_quota);
         replica_codec_uint(c, &proposal->settings.quota, REPLICA_QUOTA_MAX);
+    }
+    if ((proposal->features & GOSSIP_FEATURE_POOL_PINS) != 0 && record_has_fields(c, 2, true)) {
+        replica_codec_bool(c, &proposal->settings.pool_change.removes);
+        gossip_pool_pins_code(c, &proposal->settings.pool_change.pins);
     }
 }
 

@@ -239,7 +239,8 @@ static void code_counters(struct replica_codec *c, struct control_registry *regi
     replica_codec_end_exact(c);
 }
 
-#define FEATURES_WITH_FIELDS (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_QUOTAS)
+#define FEATURES_WITH_FIELDS                                                                                 \
+    (GOSSIP_VOLUME_FEATURES | GOSSIP_FEATURE_ORIGINS | GOSSIP_FEATURE_QUOTAS | GOSSIP_FEATURE_POOL_PINS)
 
 /* This has a key of its own, because older versions refuse a longer state. */
 struct completeness {

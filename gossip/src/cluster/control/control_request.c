@@ -642,6 +642,9 @@ static bool may_propose(const struct gossip_principal *from, const struct contro
         return from->role == GOSSIP_ROLE_VOTER || may_write_any(from);
     if ((proposal->features & GOSSIP_FEATURE_DISPOSAL) != 0 && from->role != GOSSIP_ROLE_VOTER)
         return false;
+    /* A pool's pin fills the disks of other machines. */
+    if ((proposal->features & GOSSIP_FEATURE_POOL_PINS) != 0 && !gossip_scope_is_full(from))
+        return false;
     return may_use_name(from, proposal, volume) &&
            control_bucket_may_propose(from, &proposal->settings.bucket) &&
            may_set_safeguards(from, proposal) &&

@@ -2,6 +2,7 @@
 #include "cluster/member/directory.h"
 
 #include "gossip/endpoint.h"
+#include "gossip/pool.h"
 #include "replica/error.h"
 #include "runtime/record.h"
 
@@ -28,7 +29,7 @@ struct parsed {
     uint64_t generation;
     uint32_t roles, weight_mib, features;
     uint16_t site;
-    struct text name, zone, endpoint, version, group;
+    struct text name, zone, endpoint, version, group, pools;
 };
 
 /* Slots */
@@ -100,6 +101,13 @@ static void code_site(struct replica_codec *c, struct parsed *parsed)
     replica_codec_uint(c, &parsed->site, UINT16_MAX);
 }
 
+static void code_pools(struct replica_codec *c, struct parsed *parsed)
+{
+    code_text(c, &parsed->pools, GOSSIP_POOLS_MAX);
+    if (replica_codec_is_decoding(c) && c->reader->failed)
+        parsed->pools = (struct text){"", 0};
+}
+
 /* Members relay the later fields without checking them, and their messages must not be refused for that. So an error in
  * these n fields leaves them zero, and decoding goes on. */
 static void code_leniently(struct replica_codec *c, struct parsed *parsed, size_t n,
@@ -128,8 +136,10 @@ static void code_description(struct replica_codec *c, struct parsed *parsed)
         code_leniently(c, parsed, 2, code_group);
         if (replica_codec_has_more(c, true))
             code_leniently(c, parsed, 1, code_features);
-        if (replica_codec_has_more(c, parsed->site != 0))
+        if (replica_codec_has_more(c, parsed->site != 0 || parsed->pools.n > 0))
             code_leniently(c, parsed, 1, code_site);
+        if (replica_codec_has_more(c, parsed->pools.n > 0))
+            code_leniently(c, parsed, 1, code_pools);
     }
     replica_codec_end(c);
 }
@@ -137,7 +147,7 @@ static void code_description(struct replica_codec *c, struct parsed *parsed)
 static int parse(const struct replica_id *store, const uint8_t *bytes, size_t size, struct parsed *ret_parsed)
 {
     const size_t scheme_n = strlen(GOSSIP_ENDPOINT_SCHEME);
-    *ret_parsed = (struct parsed){.group.bytes = ""};
+    *ret_parsed = (struct parsed){.group.bytes = "", .pools.bytes = ""};
     if (REPLICA_DECODE(bytes, size, code_description, ret_parsed) != 0 || size > DESCRIPTION_SIZE_MAX ||
         replica_id_is_zero(store))
         return REPLICA_E_MALFORMED;
@@ -202,6 +212,7 @@ static struct description *new_description(const struct replica_id *store, const
     made->endpoint = copy_text(&texts, parsed->endpoint);
     made->version = copy_text(&texts, parsed->version);
     made->group = copy_text(&texts, parsed->group);
+    made->pools = copy_text(&texts, parsed->pools);
     return made;
 }
 
@@ -263,7 +274,8 @@ int directory_describe(struct gossip_directory *directory, const struct gossip_m
                                   .zone = text_of(record->zone),
                                   .endpoint = text_of(record->endpoint),
                                   .version = text_of(record->version),
-                                  .group = text_of(record->group)};
+                                  .group = text_of(record->group),
+                                  .pools = text_of(record->pools)};
     struct replica_buffer bytes = {0};
     int rv;
     REPLICA_ENCODE(&bytes, code_description, &parsed);

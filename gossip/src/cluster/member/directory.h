@@ -7,7 +7,8 @@
 #include "replica/table.h"
 
 #define DIRECTORY_NONE UINT32_MAX
-/* Bytes of a description: five texts and five numbers are at most 512. */
+/* Bytes of a description: five texts and five numbers are at most 512. The pools fit unless the
+ * endpoint has over 120 bytes. */
 #define DESCRIPTION_SIZE_MAX 512
 #define GENERATION_MAX       ((uint64_t)1 << 62) /* none ever wraps */
 
@@ -25,7 +26,7 @@ struct description {
     uint32_t features;
     uint32_t size;
     uint16_t site;
-    const char *name, *zone, *endpoint, *version, *group;
+    const char *name, *zone, *endpoint, *version, *group, *pools;
     uint8_t bytes[];
 };
 

@@ -320,6 +320,7 @@ static void describe_member(const struct member_entry *entry, struct gossip_memb
                                                 .endpoint = about->endpoint,
                                                 .version = about->version,
                                                 .group = about->group,
+                                                .pools = about->pools,
                                                 .weight = (uint64_t)about->weight_mib << 20,
                                                 .features = about->features,
                                                 .site = about->site};

@@ -7,7 +7,7 @@ static const char *const NAMES[] = {
     "versions", "buckets",        "safeguards", "lifetimes", "batches",       "slices",       "appends",
     "bundles",  "shared-tags",    "disposal",   "origins",   "supplies",      "origin-types", "removals",
     "two-way",  "links",          "expiry",     "leaves",    "cloud-buckets", "leaf-ids",     "free-deleted",
-    "quotas",   "upload-batches", "traces",     NULL,        "fleet"}; /* by bit */
+    "quotas",   "upload-batches", "traces",     "pool-pins", "fleet"}; /* by bit */
 #define NAMES_N (sizeof NAMES / sizeof NAMES[0])
 _Static_assert(GOSSIP_FEATURES >> (NAMES_N - 1) == 1, "the newest feature has a name");
 

@@ -56,6 +56,7 @@ csi:
   serviceAccount: "" # For the cache nodes, as voters.serviceAccount. Without it, they read private origins and gs:// buckets through the voters.
   directory: /var/lib/remora-csi # On each machine. It holds the cache and all uncommitted data.
   cacheSize: 40Gi
+  poolLabel: "" # The cache nodes join the pool that this label of their machine names, such as karpenter.sh/nodepool.
   settings: {} # Further flags of the cache nodes. free-space is 15%, the highest default eviction threshold of the kubelet.
   cacheResources:
     requests: { cpu: 100m, memory: 256Mi }

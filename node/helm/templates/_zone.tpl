@@ -1,6 +1,6 @@
 {{/* A release without the CSI driver creates nothing outside its namespace, so it cannot read the machines. */}}
 {{- define "remora.hasZones" -}}
-{{ if and .Values.zoneLabel (include "remora.hasCsi" .) }}true{{ end }}
+{{ if and (or .Values.zoneLabel .Values.csi.poolLabel) (include "remora.hasCsi" .) }}true{{ end }}
 {{- end }}
 
 {{/* Without a Secret, the credentials for the bucket may belong to the default account. */}}
@@ -14,8 +14,11 @@ default
 {{- end }}
 {{- end }}
 
-{{/* Writes the zone into the node's configuration file. Mounts wait for the node, so it also starts without the API server. */}}
+{{/* Writes the zone and the pool into the node's configuration file. Mounts wait for the node, so it also starts without the API
+     server. Takes the chart's context, and the label that names the pool, or "". */}}
 {{- define "remora.zoneContainer" -}}
+{{- $poolLabel := index . 1 }}
+{{- with index . 0 -}}
 - name: zone
   image: {{ include "remora.image" . }}
   command:
@@ -27,13 +30,15 @@ default
       case $host in *:*) host="[$host]" ;; esac
       machine=$(sed 's/^/Authorization: Bearer /' /account/token |
         curl -fsSg --max-time 5 --retry 2 --cacert /account/ca.crt -H @- "https://$host:$KUBERNETES_SERVICE_PORT/api/v1/nodes/$MACHINE?pretty=true") || exit 0
-      printf '%s\n' "$machine" | sed -nE '/^    "labels": \{/,/\}/ s|^ *"{{ .Values.zoneLabel }}": "(.+)",?$|zone = \1|p' | tee /run/remora/zone.conf
+      setting() { printf '%s\n' "$machine" | sed -nE '/^    "labels": \{/,/\}/ s|^ *"'"$2"'": "(.+)",?$|'"$1"' = \1|p'; }
+      { setting zone '{{ .Values.zoneLabel }}'; setting pool '{{ $poolLabel }}'; } | tee /run/remora/zone.conf
   env:
     - { name: MACHINE, valueFrom: { fieldRef: { fieldPath: spec.nodeName } } }
   securityContext: {{ include "remora.nodeSecurity" . }}
   volumeMounts:
     - { name: socket, mountPath: /run/remora }
     - { name: account, mountPath: /account, readOnly: true }
+{{- end }}
 {{- end }}
 
 {{- define "remora.zoneVolume" -}}

@@ -65,7 +65,7 @@ spec:
             - { name: data, mountPath: /var/lib/remora }
             - { name: socket, mountPath: /run/remora }
         {{- if $hasZones }}
-        {{- include "remora.zoneContainer" . | nindent 8 }}
+        {{- include "remora.zoneContainer" (list . (default "" $csi.poolLabel)) | nindent 8 }}
           resources: {{ toJson $csi.cacheResources }}
         {{- end }}
       {{- with $csi.serviceAccount | default (and $hasZones (print .Release.Name "-node")) }}

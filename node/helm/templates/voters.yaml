@@ -86,7 +86,7 @@ spec:
                 matchLabels: {{ $labels }}
       {{- end }}
       {{- if $hasZones }}
-      initContainers: {{- include "remora.zoneContainer" . | nindent 8 }}
+      initContainers: {{- include "remora.zoneContainer" (list . "") | nindent 8 }}
           resources: {{ toJson $voters.resources }}
       {{- end }}
       containers:

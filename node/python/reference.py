@@ -41,7 +41,7 @@ def reference() -> str:
     import remora
 
     lines = [BEGIN, "## Functions", ""]
-    for name in ("mount", "s3", "up"):
+    for name in ("mount", "s3", "up", "wait_for_pins"):
         lines += _described(f"remora.{name}", getattr(remora, name))
     lines += ["## Volume", "", str(inspect.getdoc(remora.Volume)).split("\n\n")[0], ""]
     for name, thing in vars(remora.Volume).items():

@@ -18,7 +18,7 @@ CALLS = {
     "volume delete": ("d{n} -y", "volume create d{n}"), "volume undelete": ("u{n}", "volume create u{n}", "volume delete u{n} -y"), "ls": ("v",),
     "put": ("v {at}/tree /put{n}",), "get": ("v tree {at}/got{n}",), "cat": ("v tree/f",), "stat": ("v tree/f",), "du": ("v",), "mkdir": ("v d{n}",),
     "mv": ("v m{n} n{n}", "mkdir v m{n}"), "rm": ("v f{n}", "cp v tree/f f{n}"), "cp": ("v tree/f c{n}",), "checkout": ("v {at}/out{n}",), "warm": ("v",),
-    "pin": ("v",), "unpin": ("v", "pin v"), "evict": ("v",), "run": ("-v v:{at}/place -- true",), "mount": ("w {at}/mounted{n}",),
+    "pin": ("v",), "unpin": ("v", "pin v", "pin v --pool gpu"), "evict": ("v",), "run": ("-v v:{at}/place -- true",), "mount": ("w {at}/mounted{n}",),
     "umount": ("{at}/mounted{n}", "mount w {at}/mounted{n}"), "commit": ("v",), "reload": ("v",), "hold": ("v",), "discard": ("",), "log": ("v",),
     "show": ("v {commit}",), "mounts": ("",), "tag": ("v", "tag v v --force"),
     "purge": ("w purged --missing --no-wait",),
@@ -43,6 +43,7 @@ VALUES = {
     **{f"{verb} --message": "why" for verb in ("commit", "put", "mkdir", "mv", "cp", "rm", "restore")},
     "audit --limit": "1", "audit --dir": "{at}", "tag --force": "v", "tag --wait": "--force v", "tag --delete": "v",
     "tag --min-mounts": "0 --force v", "commit --min-mounts": "0",
+    "pin --pool": "gpu", "pin --min-nodes": "0 --pool gpu", "unpin --pool": "gpu",
     "discard --yes": "v", "cat --at": "{commit}", "stat --at": "{commit}", "get --at": "{commit}", "restore --at": "{commit}",
 }
 # Those that go on until they are stopped, or need more than words.

@@ -86,7 +86,7 @@ class Json(unittest.TestCase):
             self.assertEqual(self.json("discard"), {"drafts": []})
         self.expect(["files", "bytes", "missing", "fetched", "broken_links", "warning"], "warm", "v", "/d")
         self.assertEqual(self.expect(["files", "bytes", "missing", "fetched", "broken_links", "warning"], "pin", "v", "/d", "--wait")["missing"], 0)
-        self.assertEqual([set(pin) for pin in self.expect(["pins"], "pin")["pins"]], [{"volume", "at", "path", "files", "bytes", "present"}])
+        self.assertEqual([set(pin) for pin in self.expect(["pins", "pool_pins", "more"], "pin")["pins"]], [{"volume", "at", "path", "files", "bytes", "present"}])
         self.expect(["contents", "bytes", "voted", "pinned", "used", "alone"], "evict", "v")
         self.assertEqual(self.expect(["count"], "unpin", "v")["count"], 1)
         self.assertEqual(self.expect(["tag", "source", "log_entry", "files", "size"], "tag", "v", "t")["tag"], "t")

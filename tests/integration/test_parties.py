@@ -44,19 +44,20 @@ class Need(enum.Enum):
 NEEDS = {method: need for need, methods in (
     (Need.ADMISSION, """node.info node.health node.conflicts node.losses cluster.members cluster.status volume.list volume.pins volume.resolve view.list
                         mount.list mount.remove mount.open_covered mount.pending mount.publish fs.release"""),
-    (Need.NODE, """node.doctor node.report node.bench node.space node.gc node.commit_now cluster.ready key.check key.list key.record
+    (Need.NODE, """node.doctor node.report node.bench node.space node.gc node.commit_now node.await_pins cluster.ready key.check key.list key.record
                    audit.info audit.heads audit.nodes cluster.leave cluster.recover key.revoke"""),
     (Need.FLEET, "cluster.health"),
     (Need.CLUSTER, "cluster.init cluster.forget volume.recover volume.recover_drill"),
     (Need.READ, """cluster.transfers dashboard.link volume.info volume.space volume.check volume.check_bucket volume.voters
                    volume.voters_progress volume.bucket volume.purge_status volume.log volume.changes volume.show volume.watch
-                   volume.history volume.nodes volume.warm tag.list lease.query mount.create view.open view.reload
+                   volume.history volume.nodes volume.warm pool.status tag.list lease.query mount.create view.open view.reload
                    view.attach view.limits view.times fs.stat fs.list fs.diff fs.read fs.open fs.hold fs.verify fs.fetch view.hold"""),
     (Need.WRITE, """volume.create volume.clone tag.create tag.move tag.delete tag.collect lease.acquire lease.release
                     fs.put fs.stage fs.mkdir fs.link fs.copy fs.write fs.set fs.rename fs.remove fs.restore view.copy view.commit
                     view.commit_if view.group_commit"""),
     (Need.FOLLOW_UP, "volume.refresh volume.followers tag.followers view.keep view.group_state view.group_leave view.cancel"),
     (Need.CACHE, "volume.pin volume.unpin volume.evict"),
+    (Need.CLUSTER, "pool.pin pool.unpin"),
     (Need.DESTROY, "volume.free_history volume.set volume.purge"),
     (Need.READ, "view.close"),
     (Need.MANAGE, "volume.gc volume.break_lease volume.rename volume.delete"),
@@ -72,7 +73,7 @@ def parameters(method: str, volume: dict[str, Any], view: bytes) -> dict[str, An
     """A method ignores the keys that it does not know, so most methods share one set."""
     name = volume["name"]
     common = {"name": name, "volume": name, "view": view, "source": view, "path": "file", "tag": "best", "lease": "l", "owner": "o",
-              "timeout_ms": 5000}
+              "pool": "gpu", "timeout_ms": 5000}
     own: dict[str, dict[str, Any]] = {
         "volume.create": {"if_missing": True},
         "volume.resolve": {"url": "s3://bucket/prefix"},

@@ -267,11 +267,11 @@ class Warm(unittest.TestCase):
         self.cache.cli("pin", "v", "/keep", "--wait")
         self.crowd()
         self.assertTrue(self.here("/keep/a") and self.here("/keep/b"))
-        self.assertEqual(self.json("pin"),
-                         {"pins": [{"volume": "v", "at": "", "path": "keep", "files": 2, "bytes": 10 * MIB, "present": 10 * MIB}]})
+        self.assertEqual(self.json("pin")["pins"],
+                         [{"volume": "v", "at": "", "path": "keep", "files": 2, "bytes": 10 * MIB, "present": 10 * MIB}])
         self.assertIn("v:/keep", self.cache.cli("pin").stdout.decode())
         self.assertEqual(self.json("unpin", "v"), {"count": 1})
-        self.assertEqual(self.json("pin"), {"pins": []})
+        self.assertEqual(self.json("pin")["pins"], [])
         self.crowd()
         self.assertFalse(self.here("/keep/a") and self.here("/keep/b"))
 
@@ -309,7 +309,7 @@ class Warm(unittest.TestCase):
         self.cluster[1].cli("put", "w", "-", "/f", input=content("f"))
         self.assertIn("remora unpin", self.refuse(5, "cat", "w", "/f"))
         self.cluster[1].cli("volume", "delete", "v", "-y")
-        remora.wait_for("the cache has heard of it", lambda: self.json("pin") == {"pins": []})
+        remora.wait_for("the cache has heard of it", lambda: self.json("pin")["pins"] == [])
         self.assertEqual(self.cache.cli("cat", "w", "/f").stdout, content("f"))
         self.cluster[1].cli("volume", "undelete", "v")
         remora.wait_for("what is pinned again is here", lambda: [pin["present"] for pin in self.json("pin")["pins"]] == [5 * MIB])

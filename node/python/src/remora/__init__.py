@@ -22,6 +22,7 @@ from .errors import Conflict, Error, Indeterminate, Invalid, Unavailable
 from .imports import ImportResult
 from .mounting import mount
 from .origins import Refresh
+from .pools import PoolNode, PoolPin, wait_for_pins
 from .purges import Purge, PurgeStatus
 from .recovery import Drill
 from .show import CommitChange, CommitDetails
@@ -54,6 +55,8 @@ __all__ = [
     "LogEntry",
     "Mount",
     "Pin",
+    "PoolNode",
+    "PoolPin",
     "Purge",
     "PurgeStatus",
     "Refresh",
@@ -70,4 +73,5 @@ __all__ = [
     "mount",
     "s3",
     "up",
+    "wait_for_pins",
 ]

@@ -23,6 +23,7 @@ from .errors import Conflict, Error, Invalid
 from .followers import wait_for_mounts
 from .modal_names import MissingInVolume
 from .mount_options import mount_parameters
+from .pools import pin_pool, pool_pins, unpin_pool
 from .purges import purge, purge_status
 from .references import Reference, Use
 from .show import CommitDetails, details, message_parameters
@@ -551,6 +552,9 @@ class Volume(MissingInVolume):
     tags = method(tags)
     delete_tag = method(delete_tag)
     wait_for_mounts = method(wait_for_mounts)
+    pin_pool = method(pin_pool)
+    pool_pins = method(pool_pins)
+    unpin_pool = method(unpin_pool)
 
     # The volume itself
 

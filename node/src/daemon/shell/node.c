@@ -136,6 +136,7 @@ static int make_peer(struct node *node, char **ret_message)
     self->name = node->config->name;
     self->zone = node->config->zone;
     self->group = node->config->cache_group;
+    self->pools = node->config->pools;
     self->weight = node_config_group_weight(node->config);
     self->endpoint = node->endpoint;
     self->version = REMORA_VERSION;

@@ -95,7 +95,7 @@ static bool has_pins(const struct node *node)
 {
     const size_t n = gossip_peer_pins(node->peer);
     size_t i = 0;
-    while (i < n && gossip_peer_pin_at(node->peer, i).rests)
+    while (i < n && (gossip_peer_pin_at(node->peer, i).rests || gossip_peer_pin_at(node->peer, i).is_of_pool))
         i++;
     return i < n;
 }
@@ -111,7 +111,7 @@ void node_space_name_pins(struct node *node, char *ret_text, size_t n)
         const struct gossip_pin pin = gossip_peer_pin_at(node->peer, i);
         const struct gossip_volume *volume = gossip_control_volume(control, &pin.volume);
         const struct replica_pin_path parts = replica_pin_path_split(pin.path);
-        if (pin.rests || volume == NULL)
+        if (pin.rests || pin.is_of_pool || volume == NULL)
             continue;
         if (named == PINS_NAMED || strlen(volume->name) + pin.path.size + OTHERS_TEXT > n - at) {
             others++;

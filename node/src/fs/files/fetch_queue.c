@@ -183,7 +183,8 @@ static void ask(struct request *request)
     const struct gossip_peer_request fetch = {.kind = GOSSIP_PEER_FETCH,
                                               .volume = queue->options.volume,
                                               .content = request->content,
-                                              .is_warm = queue->options.is_warm};
+                                              .is_warm = queue->options.is_warm,
+                                              .is_for_pool = queue->options.is_for_pool};
     request->asked_ms = node_now_ms();
     request->received_bytes = 0;
     request->token = node_request(queue->node, &fetch, on_answer, request);

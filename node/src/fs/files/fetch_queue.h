@@ -25,7 +25,8 @@ struct node_fetch_result {
 
 struct node_fetch_queue_options {
     struct replica_id volume;
-    bool is_warm; /* The user has asked for the contents to be cached. */
+    bool is_warm;     /* The user has asked for the contents to be cached. */
+    bool is_for_pool; /* as in struct gossip_peer_request */
     /* Unreachable peers are tried again until no content has made progress for this time. 0: they are tried once. */
     uint32_t timeout_ms;
     bool

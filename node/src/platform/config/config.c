@@ -93,6 +93,7 @@ void node_config_close(struct node_config *config)
     free(config->audit_dir);
     free(config->zone);
     free(config->cache_group);
+    free(config->pools);
     free(config->name);
     free(config->allow);
     free(config->origin_prefixes);

@@ -43,6 +43,7 @@ struct node_config {
     char *bucket_key;  /* the key file for encrypted buckets; NULL: none */
     char *zone;
     char *cache_group; /* NULL: none */
+    char *pools;       /* separated by commas; NULL: none */
     char *name;        /* for people; the host name */
     char *config_file;
     char *allow;              /* rules of policy.h; "": none */

@@ -54,6 +54,7 @@ static struct node_harmless_setting read_setting(const struct node_config *confi
     case BUCKET:
     case ALLOW:
     case PREFIXES:
+    case POOLS:
     case FILE_PATH:
     case SOCKET:
     case LISTEN:

@@ -19,6 +19,7 @@ enum setting_type {
     LISTEN,
     ADVERTISE,
     LABEL,
+    POOLS,
     JOIN,
     MOUNT,
     S3_SOURCE,

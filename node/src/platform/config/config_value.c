@@ -128,6 +128,42 @@ static char *next_item(char **rest, const char *separators)
     return item;
 }
 
+static int add_pool(char **pools, const char *name, const char *pool, char **ret_message)
+{
+    char joined[GOSSIP_POOLS_MAX + 1];
+
+    if (!gossip_pool_name_is_valid(pool, strlen(pool)))
+        return node_complain(
+            REPLICA_E_INVALID, ret_message,
+            "%s: \"%.200s\" is not a name; use 1 to %d letters, digits, \"-\", \"_\" and \".\"", name, pool,
+            GOSSIP_POOL_NAME_MAX);
+    if (*pools == NULL)
+        return node_config_value_replace(pools, pool);
+
+    /* The same pool may come from a file, a variable and a flag. */
+    if (gossip_pool_is_among(pool, *pools))
+        return 0;
+
+    if (snprintf(joined, sizeof joined, "%s,%s", *pools, pool) > GOSSIP_POOLS_MAX)
+        return node_complain(
+            REPLICA_E_INVALID, ret_message,
+            "%s: the names of a node's pools have at most %d characters together; use shorter ones", name,
+            GOSSIP_POOLS_MAX);
+    return node_config_value_replace(pools, joined);
+}
+
+/* Adds to the pools that other flags or the file have given. */
+static int add_pools(char **pools, const char *name, const char *value, char **ret_message)
+{
+    char *list = strdup(value), *rest = list, *one;
+    int code = list == NULL ? REPLICA_E_NOMEM : 0;
+
+    while (code == 0 && (one = next_item(&rest, ", ")) != NULL)
+        code = add_pool(pools, name, one, ret_message);
+    free(list);
+    return code;
+}
+
 /* The scheme and the port are optional. The colons of an IPv6 address are inside its brackets. */
 static int set_peer(char **field, const char *name, const char *value, char **ret_message)
 {
@@ -589,6 +625,8 @@ static int set_value(struct node_config *config, const struct setting *setting, 
         return set_advertise(config, setting->name, value, ret_message);
     case LABEL:
         return set_label(field, setting->name, value, setting->max, ret_message);
+    case POOLS:
+        return add_pools(field, setting->name, value, ret_message);
     case JOIN:
         return set_join(config, setting->name, value, ret_message);
     case MOUNT:

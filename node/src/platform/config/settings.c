@@ -83,6 +83,8 @@ static const struct setting SETTINGS[] = {
     {"cache-group", LABEL, AT(cache_group), 0, GOSSIP_GROUP_MAX, "NAME",
      "nodes with the same name divide cached data among them, and read from each other before they ask a "
      "storage node (default: none)"},
+    {"pool", POOLS, AT(pools), 0, 0, "NAME[,...]",
+     "fetch and keep the files that `remora pin --pool NAME` pins (repeatable; default: none)"},
     {"free-space", FREE_SPACE, AT(free_space), 0, 99, "SIZE",
      "disk space to keep free, such as 10G or 15%; below it, writes fail with exit 5 (default: 1 GiB or 5% "
      "of the disk, whichever is smaller, and a cache evicts until a fifth of the disk is free)"},
@@ -211,7 +213,8 @@ struct node_setting node_settings_at(size_t index)
                                    .argument = row->argument,
                                    .help = row->help,
                                    .is_path = row->type == FILE_PATH || row->type == SOCKET,
-                                   .adds_up = row->type == MOUNT || row->type == S3_SOURCE};
+                                   .adds_up =
+                                       row->type == MOUNT || row->type == S3_SOURCE || row->type == POOLS};
 
     snprintf(setting.variable, sizeof setting.variable, "REMORA_%s", row->name);
     for (char *c = setting.variable; *c != '\0'; c++)

@@ -73,6 +73,7 @@ struct node_api {
     struct replica_list errands;
     struct replica_list unpublished;
     struct replica_list keepers; /* pin_keeper.c */
+    uint64_t keepers_made;
     struct gossip_refresh refresh;
     struct gossip_idle idle;
     struct replica_list petitions; /* origin_petition_voter.c */

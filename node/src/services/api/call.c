@@ -229,8 +229,8 @@ static bool may_go_on(struct api_call *call)
 {
     size_t all = 0, of_user = 0;
     REPLICA_LIST_EACH (const struct api_call, other, &call->api->calls, link)
-        if (other->detached && !other->answered && replica_id_is_zero(&other->kept) &&
-            !api_call_is_internal(other) && other->tell_outcome == NULL) {
+        if (other->detached && !other->answered && !api_call_is_internal(other) &&
+            other->tell_outcome == NULL) {
             all++;
             of_user += other->uid == call->uid;
         }
@@ -696,43 +696,19 @@ bool api_call_is_internal(const struct api_call *call)
     return call->message.size == 0;
 }
 
-/* NULL without memory. */
-static struct api_call *new_own_call(struct node_api *api, const char *method, struct replica_buffer *params)
+int api_call_make_awaited(struct node_api *api, const char *method, struct replica_buffer *params,
+                          api_outcome_fn done, uint64_t token)
 {
     struct api_call *call = new_call(api, NULL, params->data, params->size);
 
     replica_buffer_close(params);
     if (call == NULL)
-        return NULL;
+        return REPLICA_E_NOMEM;
 
     call->method = api_methods_find(method, strlen(method));
     assert(call->method != NULL);
     call->detached = true;
     replica_pack_reader_init(&call->params, call->message.data, call->message.size);
-    return call;
-}
-
-int api_call_make(struct node_api *api, const char *method, const struct replica_id *kept,
-                  struct replica_buffer *params)
-{
-    struct api_call *call = new_own_call(api, method, params);
-
-    if (call == NULL)
-        return REPLICA_E_NOMEM;
-
-    call->kept = *kept;
-    api_call_run(call);
-    return 0;
-}
-
-int api_call_make_awaited(struct node_api *api, const char *method, struct replica_buffer *params,
-                          api_outcome_fn done, uint64_t token)
-{
-    struct api_call *call = new_own_call(api, method, params);
-
-    if (call == NULL)
-        return REPLICA_E_NOMEM;
-
     call->uid = geteuid();
     call->tell_outcome = done;
     call->outcome_token = token;

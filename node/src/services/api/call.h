@@ -99,9 +99,6 @@ struct api_call {
     void *state; /* of the method */
     void (*free_state)(void *state);
 
-    struct replica_id
-        kept; /* the volume whose pins the node itself looks after by this call; zero: an app's */
-
     /* The subject. A method that goes on to another volume or view changes it. */
     struct replica_id view_id, volume_id;
     char volume_name[GOSSIP_VOLUME_NAME_MAX + 1];
@@ -198,12 +195,8 @@ void api_call_destroy(struct api_call *call);
 void api_call_wake(struct api_call *call); /* its time has come */
 /* Whether anybody waits for an answer; if not, the call only waits for what is under way. */
 bool api_call_goes_on(struct api_call *call);
-/* A call that the node makes for itself, with the rights of its own user. params: one map, taken. Failures
- * are logged. Errors: NOMEM. */
-int api_call_make(struct node_api *api, const char *method, const struct replica_id *kept,
-                  struct replica_buffer *params);
-/* The same for a method that answers with a map. `done` gets the outcome, possibly at once, unless the node
- * ends first. Failures are not logged. */
+/* A call that the node makes for itself, with the rights of its own user. params: one map, taken. `done` gets the answer, which
+ * is a map, or the failure, possibly at once, unless the node ends first. Failures are not logged. Errors: NOMEM. */
 int api_call_make_awaited(struct node_api *api, const char *method, struct replica_buffer *params,
                           api_outcome_fn done, uint64_t token);
 /* Sends the answer, and goes on: what follows is only logged, and ends with api_call_end or api_call_fail. If

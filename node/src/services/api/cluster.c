@@ -101,6 +101,7 @@ static void pack_member(struct api_pack *out, const struct gossip_member_record 
     api_pack_cstr(out, "state", api_cluster_member_state_name(record->state));
     api_pack_cstr(out, "zone", record->zone);
     api_pack_cstr(out, "cache_group", record->group);
+    api_pack_cstr(out, "pools", record->pools);
     api_pack_list(out, "roles");
     if (record->roles & GOSSIP_MEMBER_VOTE)
         api_pack_cstr(out, NULL, "vote");

@@ -7,6 +7,7 @@
 #include "services/api/fleet.h"
 #include "services/api/health/health.h"
 #include "services/api/methods.h"
+#include "services/api/pool.h"
 #include "services/mirror/mirror.h"
 
 #include <stdio.h>
@@ -114,6 +115,19 @@ static void count_reads(struct node *node, struct fleet_report *report)
         report->bucket_bytes += mirror_get_counters(mirror)->upstream_bytes;
 }
 
+/* Before its API has started, the node says nothing about pins, and counts as silent. */
+static void describe_pool(struct node *node, const struct fleet_question *question,
+                          struct fleet_report *report)
+{
+    const struct node_api *api = node_service_find(node, &NODE_API_SERVICE);
+    const struct gossip_control *control = gossip_peer_control(node_get_peer(node));
+
+    report->has_pool = api != NULL;
+    if (report->has_pool)
+        api_pool_status_answer(api, gossip_control_volume(control, &question->volume), question,
+                               &report->pool);
+}
+
 /* The list begins with the errors, so it loses the least by being cut. One problem stands for all with its code. */
 static void list_problems(struct node *node, struct fleet_report *report)
 {
@@ -145,4 +159,6 @@ void api_fleet_answer(void *node, const struct fleet_question *question, struct 
         count_reads(node, report);
         list_problems(node, report);
     }
+    if (question->pool_pins != 0)
+        describe_pool(node, question, report);
 }

@@ -2,6 +2,7 @@
 #include "services/api/audit.h"
 #include "services/api/health/method.h"
 #include "services/api/origin_refresh.h"
+#include "services/api/pool.h"
 #include "services/api/report.h"
 #include "services/api/view_keep.h"
 #include "services/api/view_times.h"
@@ -23,6 +24,7 @@ static const struct api_method METHODS[] = {
     {"node.commit_now", api_background_commit_now, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS,
      API_AUDIT_ALL},
     {"node.gc", api_gc, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
+    {"node.await_pins", api_pool_wait_for_node, API_ON_NODE, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_ALL},
     {"cluster.init", api_cluster_init, API_ON_NODE, NODE_RIGHT_ALL, false, API_CHANGES, API_AUDIT_ALL},
     {"cluster.members", api_cluster_members, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
     {"cluster.status", api_cluster_status, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
@@ -86,6 +88,9 @@ static const struct api_method METHODS[] = {
     {"volume.pins", api_volume_pins, API_ON_NODE, NODE_RIGHT_NONE, false, API_READS, API_AUDIT_ALL},
     {"volume.refresh", api_origin_refresh, API_ON_VOLUME, NODE_RIGHT_READ, false, API_READS, API_AUDIT_ALL},
     {"volume.evict", api_volume_evict, API_ON_VOLUME, NODE_RIGHT_ALL, false, API_READS, API_AUDIT_REFUSALS},
+    {"pool.pin", api_pool_pin, API_ON_VERSION, NODE_RIGHT_ALL, false, API_CHANGES, API_AUDIT_ALL},
+    {"pool.unpin", api_pool_unpin, API_ON_VERSION, NODE_RIGHT_ALL, false, API_CHANGES, API_AUDIT_ALL},
+    {"pool.status", api_pool_status, API_ON_VERSION, NODE_RIGHT_READ, false, API_READS, API_AUDIT_REFUSALS},
     {"tag.create", api_tag_edit, API_ON_VERSION, NODE_RIGHT_WRITE, false, API_GROWS, API_AUDIT_ALL},
     {"tag.move", api_tag_edit, API_ON_VERSION, NODE_RIGHT_WRITE, false, API_GROWS, API_AUDIT_ALL},
     {"tag.delete", api_tag_edit, API_ON_VOLUME, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},

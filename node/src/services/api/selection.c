@@ -226,7 +226,7 @@ int api_selection_of_pins(const struct api_call *call, const struct replica_id *
     *ret_selection = (struct api_selection){.n = 0};
     for (size_t i = 0; i < n; i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
-        ours += replica_id_equal(&pin.volume, volume);
+        ours += !pin.is_of_pool && replica_id_equal(&pin.volume, volume);
     }
     if (ours == 0)
         return 0;
@@ -234,7 +234,7 @@ int api_selection_of_pins(const struct api_call *call, const struct replica_id *
         return REPLICA_E_NOMEM;
     for (size_t i = 0; i < n; i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
-        if (replica_id_equal(&pin.volume, volume))
+        if (!pin.is_of_pool && replica_id_equal(&pin.volume, volume))
             api_fs_path_set(&ret_selection->paths[ret_selection->n++], pin.path.text, pin.path.size);
     }
     return 0;

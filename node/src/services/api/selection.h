@@ -47,7 +47,7 @@ int api_selection_read(struct api_call *call, const struct replica_id *volume,
 /* One path, whether it is there or not. Errors: NOMEM. */
 int api_selection_of(const struct replica_id *volume, struct replica_path path,
                      struct api_selection *ret_selection);
-/* What is pinned of it. Errors: NOMEM. */
+/* This node's own pins of it. Errors: NOMEM. */
 int api_selection_of_pins(const struct api_call *call, const struct replica_id *volume,
                           struct api_selection *ret_selection);
 void api_selection_close(struct api_selection *selection);

@@ -2,6 +2,7 @@
 #include "replica/pin_path.h"
 #include "services/api/fs.h"
 #include "services/api/pin_keeper.h"
+#include "services/api/pool.h"
 #include "services/api/selection.h"
 
 #include <stdlib.h>
@@ -31,16 +32,20 @@ static void fail_not_pinned(struct api_call *call, const struct unpinning *unpin
     for (size_t i = 0; i < gossip_peer_pins(peer); i++) {
         const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
         const struct replica_pin_path parts = replica_pin_path_split(pin.path);
-        if (replica_id_equal(&pin.volume, &call->volume_id) && strcmp(parts.version, wanted.version) == 0 &&
-            replica_path_is_below(path, parts.path)) {
+        if (!pin.is_of_pool && replica_id_equal(&pin.volume, &call->volume_id) &&
+            strcmp(parts.version, wanted.version) == 0 && replica_path_is_below(path, parts.path)) {
             api_call_fail(call, REPLICA_E_NOTFOUND, "/%.*s is pinned as a part of /%.*s: unpin that",
                           (int)path.size, path.text, (int)parts.path.size, parts.path.text);
             return;
         }
     }
+
+    const struct gossip_volume *volume = api_call_volume(call);
+    const bool has_pool_pins = volume != NULL && volume->pool_pins.size > 0;
     api_call_fail(call, REPLICA_E_NOTFOUND,
-                  "nothing is pinned at /%.*s of \"%s\"; `remora pin` lists the pins", (int)path.size,
-                  path.text, unpinning->name);
+                  "nothing is pinned at /%.*s of \"%s\"%s; `remora pin` lists the pins", (int)path.size,
+                  path.text, unpinning->name,
+                  has_pool_pins ? " on this node alone, and the pin of a pool needs --pool" : "");
 }
 
 /* A pin has the abbreviation under which it was made. This replaces another abbreviation of the same commit by that one. */
@@ -215,16 +220,18 @@ void api_volume_pins(struct api_call *call)
         }
         for (size_t i = 0; i < n; i++) {
             const struct gossip_pin pin = gossip_peer_pin_at(peer, i);
-            listing->pins[i].volume = pin.volume;
-            api_fs_path_set(&listing->pins[i].path, pin.path.text, pin.path.size);
+            if (pin.is_of_pool)
+                continue;
+            listing->pins[listing->n].volume = pin.volume;
+            api_fs_path_set(&listing->pins[listing->n++].path, pin.path.text, pin.path.size);
         }
-        listing->n = n;
-        qsort(listing->pins, n, sizeof *listing->pins, compare_pins);
-        for (size_t i = 0; i < n; i++) /* a path points into itself */
+        qsort(listing->pins, listing->n, sizeof *listing->pins, compare_pins);
+        for (size_t i = 0; i < listing->n; i++) /* a path points into itself */
             listing->pins[i].path.path.text = listing->pins[i].path.text;
         while (listing->at < listing->n)
             API_AWAIT(call, list_next(call));
         api_pack_page(&call->result, "pins", &call->page);
+        api_pool_pack_pins(call);
         api_call_reply(call);
     }
 }

@@ -38,13 +38,14 @@
 
 struct warming {
     struct api_call *call;
+    struct api_pin_keeper *keeper; /* whose check this is; NULL: an app has made the call */
+    bool is_for_pool;
     char name[VERSION_WORD_MAX + 1];
     struct api_selection selection;
     bool pins, waits, has_searched;
     bool holds_targets; /* FINDING has run once, and the targets of links are protected */
     bool is_strangers;  /* it was asked for by somebody else than the node's own users */
     size_t found;       /* its share of STRANGERS_MAX: contents, and targets of links by their memory */
-    uint64_t seq;       /* how far the volume's map was when the search began */
     uint64_t files, bytes;
     struct replica_content_id *missing; /* sorted, each once, when all are found */
     size_t missing_n, missing_capacity, next;
@@ -81,6 +82,11 @@ static void free_warming(void *state)
     free(warming);
 }
 
+static uint64_t excess(uint64_t a, uint64_t b)
+{
+    return a > b ? a - b : 0;
+}
+
 /* The end */
 
 static uint64_t fetched_bytes(const struct warming *warming)
@@ -103,8 +109,8 @@ static void succeed(struct warming *warming)
 {
     struct api_call *call = warming->call;
     assert(!warming->awaits_space);
-    if (!replica_id_is_zero(&call->kept))
-        api_pin_keeper_found_all(call->api, &call->kept, warming->seq);
+    if (warming->keeper != NULL)
+        api_pin_keeper_found_all(warming->keeper);
     if (!call->detached) {
         pack_result(warming, &call->result);
         api_call_reply(call);
@@ -131,10 +137,10 @@ static void fail_for(struct warming *warming, const struct replica_content_id *c
                      const uint8_t *result, size_t n)
 {
     struct api_path path;
-    if (code == REPLICA_E_NOSPACE && !replica_id_is_zero(&warming->call->kept)) {
+    if (code == REPLICA_E_NOSPACE && warming->keeper != NULL) {
         char advice[NODE_SPACE_TEXT];
         node_space_advise(api_node(warming->call->api), false, advice, sizeof advice);
-        api_pin_keeper_set_problem(warming->call->api, &warming->call->kept, advice);
+        api_pin_keeper_set_full(warming->keeper, advice);
     }
     find_name(warming, content, &path);
     api_fs_fail_content(warming->call, path.path, content, code, result, n);
@@ -171,9 +177,13 @@ static void report(void *context)
     if (now_ms < warming->report_at_ms)
         return;
     warming->report_at_ms = now_ms + REPORT_MS;
-    api_call_progress_now(warming->call,
-                          warming->done_bytes + node_fetch_queue_status(warming->queue).present_bytes,
-                          warming->total_bytes);
+
+    const uint64_t done = warming->done_bytes + node_fetch_queue_status(warming->queue).present_bytes;
+    api_call_progress_now(warming->call, done, warming->total_bytes);
+
+    /* The queue outlives an answered call, and its keeper may not. */
+    if (warming->keeper != NULL && !warming->call->answered && warming->absent == 0)
+        api_pin_keeper_fetched(warming->keeper, excess(warming->total_bytes, done));
 }
 
 static void fetch_again(struct api_call *call)
@@ -245,6 +255,7 @@ static void begin_fetching(struct warming *warming)
     struct api_call *call = warming->call;
     struct node_fetch_queue_options options = {.volume = warming->selection.volume,
                                                .is_warm = true,
+                                               .is_for_pool = warming->is_for_pool,
                                                .timeout_ms =
                                                    call->timeout_ms != 0 ? call->timeout_ms : PATIENCE_MS,
                                                .is_timeout_default = call->timeout_ms == 0,
@@ -284,11 +295,6 @@ static void make_pins(struct api_call *call)
 
 /* Free space */
 
-static uint64_t excess(uint64_t a, uint64_t b)
-{
-    return a > b ? a - b : 0;
-}
-
 /* The local parts of the missing files, which the peer reports as kept because the call holds them. It
  * reports a file that is being fetched as in use instead. */
 static uint64_t own_kept_bytes(const struct warming *warming)
@@ -324,17 +330,23 @@ static void fail_too_large(struct warming *warming, uint64_t space)
              (unsigned long long)((warming->bytes + MIB - 1) / MIB),
              (unsigned long long)((warming->total_bytes + MIB - 1) / MIB), (unsigned long long)(space / MIB),
              advice);
-    if (!replica_id_is_zero(&call->kept))
-        api_pin_keeper_set_problem(call->api, &call->kept, text);
+    if (warming->keeper != NULL)
+        api_pin_keeper_set_full(warming->keeper, text);
     api_call_fail(call, REPLICA_E_NOSPACE, "%s: %s", warming->name, text);
 }
 
 static void check_evictable(struct warming *warming, struct gossip_released released)
 {
-    const uint64_t evictable =
-        released.bytes + released.alone_bytes; /* The latter go too when space is needed. */
-    const uint64_t kept = released.seat_bytes + released.pin_bytes;
+    uint64_t evictable = released.bytes + released.alone_bytes; /* The latter go too when space is needed. */
+    uint64_t kept = released.seat_bytes + released.pin_bytes;
     uint64_t space;
+
+    /* A pool's pin displaces no file that is in use. */
+    if (warming->is_for_pool) {
+        evictable -= released.open_bytes;
+        kept += released.open_bytes;
+    }
+
     /* A reader's fetch may have started or ended while the peer was counting. */
     if (!fits(warming, evictable, excess(kept, warming->own_kept_bytes), &space) &&
         !fits(warming, evictable, excess(kept, own_kept_bytes(warming)), &space))
@@ -478,13 +490,14 @@ static void on_not_held(struct api_call *call, void *context, int code, const ui
 static void hold(struct warming *warming, size_t index)
 {
     const struct api_selection *selection = &warming->selection;
-    const bool is_keeper = !replica_id_is_zero(&warming->call->kept);
+    const bool is_keeper = warming->keeper != NULL;
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_PIN,
                                                 .volume = selection->volume,
                                                 .path = selection->paths[index].path,
                                                 .targets = &selection->targets[index],
                                                 .held = !is_keeper,
-                                                .updates = is_keeper};
+                                                .updates = is_keeper,
+                                                .is_for_pool = warming->is_for_pool};
     api_request(warming->call, &request, on_not_held, warming);
 }
 
@@ -494,7 +507,7 @@ static bool hold_targets(struct warming *warming)
     struct api_selection *selection = &warming->selection;
     warming->holds_targets = true;
     for (size_t i = 0; i < selection->n; i++)
-        if (selection->targets[i].n > 0 || !replica_id_is_zero(&warming->call->kept))
+        if (selection->targets[i].n > 0 || warming->keeper != NULL)
             hold(warming, i);
     if (selection->targets_bytes == 0)
         return false;
@@ -506,7 +519,7 @@ static bool hold_targets(struct warming *warming)
 static void on_found(struct warming *warming)
 {
     struct api_call *call = warming->call;
-    const bool is_keeper = !replica_id_is_zero(&call->kept);
+    const bool is_keeper = warming->keeper != NULL;
     if (!is_keeper && warming->files == 0 && warming->selection.broken_links > 0) {
         api_call_fail(call, REPLICA_E_NOTFOUND, "%s: there are no files to fetch: %s", warming->name,
                       warming->selection.first_broken);
@@ -518,8 +531,8 @@ static void on_found(struct warming *warming)
     for (size_t i = 0; i < warming->missing_n; i++)
         count_missing(warming, &warming->missing[i]);
 
-    if (is_keeper)
-        api_pin_keeper_searched(call->api, &call->kept);
+    if (is_keeper && !api_pin_keeper_searched(call, warming->bytes, warming->missing_bytes))
+        return;
     warming->has_searched = true;
 }
 
@@ -558,16 +571,15 @@ static void find(struct api_call *call)
 static void begin_warming(struct api_call *call)
 {
     struct warming *warming = call->state;
-    const bool is_keeper = !replica_id_is_zero(&call->kept);
+    const bool is_keeper = warming->keeper != NULL;
     version_word_format(call->volume_name, &call->version, warming->name);
     warming->is_strangers = !is_keeper && !api_is_own(call);
-    warming->seq = replica_volume_state(api_call_replica(call))->applied_seq;
     warming->waits = true;
     if (!is_keeper && !warming->pins)
         warming->quota = gossip_cache_quota_of(api_peer(call), &call->volume_id);
 
     if (is_keeper) { /* What is pinned need not be held. */
-        if (api_selection_of_pins(call, &call->volume_id, &warming->selection) != 0)
+        if (api_pin_keeper_select(call, &warming->selection) != 0)
             api_call_fail(call, REPLICA_E_NOMEM, NULL);
     } else if (API_PARAMS(call, API_BOOL("wait", &warming->waits)) == 0 &&
                api_selection_read(call, &call->volume_id, &call->version, &warming->selection) == 0) {
@@ -582,7 +594,11 @@ void api_volume_warm(struct api_call *call)
     API_TASK (call) {
         warming->call = call;
         warming->pins = strcmp(call->method->name, "volume.pin") == 0;
-        if (call->version.kind == REPLICA_VIEW_TAG && !warming->pins)
+        warming->keeper = api_pin_keeper_of(call);
+        warming->is_for_pool = warming->keeper != NULL && api_pin_keeper_is_of_pool(warming->keeper);
+
+        /* A pin follows its tag in the map, which a single warm does not need. */
+        if (call->version.kind == REPLICA_VIEW_TAG && !warming->pins && warming->keeper == NULL)
             API_AWAIT(call, api_task_call(call, api_volume_refresh_tag));
         else
             API_AWAIT(call, api_volume_refresh_newest(call));

@@ -127,6 +127,8 @@ static const struct cli_option KEY_REVOKE[] = {
 static const struct cli_option WAIT[] = {
     {0, "volume", CLI_TEXT, "V", "also wait until this volume is readable"},
     {0, "mount", CLI_FILE, "DIR", "also wait until a volume is mounted at DIR"},
+    {0, "pins", CLI_FLAG, NULL,
+     "also wait until all pinned data is local, including that of this node's pools"},
     {0, "redundant", CLI_FLAG, NULL,
      "also wait until this node is current and any other storage node may be stopped"},
     END};
@@ -416,6 +418,13 @@ static const struct cli_option WARM[] = {
     {0, "wait", CLI_FLAG, NULL, "wait until all data is local, instead of fetching in the background"},
     LOCAL,
     END};
+static const struct cli_option PIN[] = {
+    {0, "wait", CLI_FLAG, NULL, "wait until all data is local, instead of fetching in the background"},
+    {0, "pool", CLI_TEXT, "NAME", "pin on all nodes that were started with --pool NAME, now or later"},
+    {0, "min-nodes", CLI_NUMBER, "N", "like --wait, but succeed if at least N nodes of the pool are ready"},
+    LOCAL,
+    END};
+static const struct cli_option UNPIN[] = {{0, "pool", CLI_TEXT, "NAME", "remove the pins of this pool"}, END};
 static const struct cli_option COMMIT[] = {
     MESSAGE,
     {0, "label", CLI_TEXT, "LABEL", "select a view, if the volume has several on this node"},
@@ -723,14 +732,17 @@ const struct cli_verb CLI_VERBS[] = {
      "fit on this node, the command fails before it fetches anything. Warmed files can be evicted later;\n"
      "use `remora pin` to keep them. Symbolic links within the volume are followed.",
      WARM, 1, -1, cli_verb_warm},
-    {"pin", "[VOL [PATH...]]", "protect files from eviction on this node, or list pins",
+    {"pin", "[VOL [PATH...]]", "keep files cached on this node or on a pool, or list pins",
      "Prefetches the files at these paths and never evicts them. The same applies to data that later\n"
      "commits write there. Pins persist across restarts. Without arguments, lists this node's pins and\n"
-     "their sizes. Symbolic links are followed, also after a commit has changed them.",
-     WARM, 0, -1, cli_verb_pin},
+     "those of all pools. Symbolic links are followed, also after a commit has changed them.\n\n"
+     "With --pool, the cluster stores the pin, which needs a full credential. The pin of a pool yields to\n"
+     "writes and to open files. --wait then waits for all live nodes of the pool, and names those that are\n"
+     "not ready. It exits with 1 if a node is full, refused or stalled, and with 3 if too few are ready.",
+     PIN, 0, -1, cli_verb_pin},
     {"unpin", "VOL [PATH...]", "remove pins",
-     "Removes the pins at and under the given paths, or all pins of the volume if no path is given.", NULL, 1,
-     -1, cli_verb_unpin},
+     "Removes the pins at and under the given paths, or all pins of the volume if no path is given.", UNPIN,
+     1, -1, cli_verb_unpin},
     {"evict", "VOL [PATH...]", "evict cached data from this node",
      "Evicts the cached data of a volume or of some of its paths. Data that this node keeps as a storage\n"
      "node, and data that is pinned, in use or uncommitted, is kept. While a majority of the storage\n"

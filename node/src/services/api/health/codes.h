@@ -27,6 +27,7 @@
     X(MOUNT_MISSING, "mount_missing", ERROR, "mounts")                                                       \
     X(FOLLOW_STALLED, "follow_stalled", ERROR, "following")                                                  \
     X(PINS_DO_NOT_FIT, "pins_do_not_fit", ERROR, "pins")                                                     \
+    X(POOL_PIN_FAILS, "pool_pin_fails", WARNING, "pins")                                                     \
     X(STORAGE_OFFLINE, "storage_offline", WARNING, "voters")                                                 \
     X(NO_LEADER, "no_leader", WARNING, "cluster")                                                            \
     X(CREDENTIAL_EXPIRES, "credential_expires", WARNING, "key")                                              \

@@ -78,6 +78,24 @@ static void judge_pins(struct health *health)
     }
 }
 
+/* Only a warning: the node works without that data, and the pin may be meant for larger machines. */
+static void judge_pool_pins(struct health *health)
+{
+    const struct gossip_volume *volume;
+
+    for (size_t cursor = 0; (volume = health_next_volume(health, &cursor)) != NULL;) {
+        struct gossip_pool_progress progress = {0};
+
+        api_pin_keeper_count_pools(health->api, volume, &progress);
+        if (progress.state >= GOSSIP_POOL_STALLED)
+            health_report(
+                health, HEALTH_POOL_PIN_FAILS,
+                "remove the cause, or end the pin with `remora unpin --pool`; `remora pin` lists the pins",
+                "this node lacks files of volume %s that are pinned for its pool: %s", volume->name,
+                progress.problem);
+    }
+}
+
 static void judge_contents(struct health *health)
 {
     struct replica_contents *contents = node_get_contents(health->node);
@@ -140,6 +158,7 @@ void health_store_judge(struct health *health)
 {
     judge_space(health);
     judge_pins(health);
+    judge_pool_pins(health);
     judge_contents(health);
     judge_audit(health);
     judge_transfers(health);

@@ -2,12 +2,10 @@
 
 #include "replica/plural.h"
 
-int cli_warm_call(struct cli *cli, const char *method, const struct field *options,
-                  void (*tell)(const struct cli *cli, const struct cli_value *answer))
+int cli_warm_ask(struct cli *cli, const char *method, const struct field *options, struct cli_value **answer)
 {
     const size_t n = cli->args.words_n - 1;
     struct replica_buffer paths = {0};
-    struct cli_value *answer = NULL;
     struct cli_path path;
     int code = cli_connect(cli);
     for (size_t i = 0; code == 0 && i < n && (code = cli_path(cli->args.words[1 + i], &path)) == 0; i++)
@@ -16,13 +14,22 @@ int cli_warm_call(struct cli *cli, const char *method, const struct field *optio
         code = cli_call_method(cli, method,
                                FIELDS(CLI_VOLUME(cli, cli->args.words[0]), field_group(options),
                                       field_if(n > 0, field_items("paths", &paths, n))),
-                               &answer);
+                               answer);
     cli_progress_hide(&cli->progress);
+    replica_buffer_close(&paths);
+    return code;
+}
+
+int cli_warm_call(struct cli *cli, const char *method, const struct field *options,
+                  void (*tell)(const struct cli *cli, const struct cli_value *answer))
+{
+    struct cli_value *answer = NULL;
+    const int code = cli_warm_ask(cli, method, options, &answer);
+
     if (code == 0)
         tell(cli, answer);
     cli_print_answer(cli, answer);
     cli_value_destroy(&answer);
-    replica_buffer_close(&paths);
     return code;
 }
 

@@ -5,7 +5,9 @@
 
 #include "tools/cli/cli.h"
 
-/* Calls a method about VOL [PATH…], and prints its answer with --json. `tell` gets the answer in either case. Returns 0 or an exit
+/* Calls a method about VOL [PATH…], as cli_call_method does. */
+int cli_warm_ask(struct cli *cli, const char *method, const struct field *options, struct cli_value **answer);
+/* The same, and prints its answer with --json. `tell` gets the answer in either case. Returns 0 or an exit
  * code. */
 int cli_warm_call(struct cli *cli, const char *method, const struct field *options,
                   void (*tell)(const struct cli *cli, const struct cli_value *answer));

@@ -35,6 +35,8 @@ static void print_member(const struct cli_value *map)
         putchar('-');
     if (group[0] != '\0')
         printf("  cache-group=%s", group);
+    if (cli_value_text(map, "pools")[0] != '\0')
+        printf("  pool=%s", cli_value_label(map, "pools"));
     if (cli_value_bool(map, "dials_only"))
         printf("  dials-only");
     if (cli_value_bool(map, "encrypted"))
@@ -432,6 +434,17 @@ static int look(struct wait *wait)
     return error == 0 && mounted != NULL ? try_mounted(wait, mounted) : error;
 }
 
+/* Fetching can take hours, so here --timeout counts from the last progress, on a connection that has no deadline. */
+static int wait_for_pins(struct cli *cli)
+{
+    cli_disconnect(cli);
+    cli_progress_begin(&cli->progress, "pins", 0, cli->terminal && !cli->quiet);
+
+    const int code = cli_call_method(cli, "node.await_pins", NULL, NULL);
+    cli_progress_hide(&cli->progress);
+    return code;
+}
+
 /* A readiness probe shows only this command's output. A problem does not make the node unready, because a restart or an
  * upgrade may be its remedy. */
 static void name_problems(struct cli *cli)
@@ -457,6 +470,8 @@ int cli_verb_wait(struct cli *cli)
     int code = wait_for(&wait, look);
     if (code == CLI_UNAVAILABLE)
         name_problems(cli);
+    if (code == 0 && cli_flag(cli, "pins"))
+        code = wait_for_pins(cli);
     if (code == 0 && cli->json)
         cli_print_answer(cli, wait.result);
     cli_value_destroy(&wait.result);

@@ -121,7 +121,7 @@ enum creation {
 /* The other commands are about a volume's history or settings, which a new volume would lack. */
 static enum creation choose_creation(const struct cli_args *args)
 {
-    static const char *const READERS[] = {"ls", "cat", "get", "stat", "du", "warm"};
+    static const char *const READERS[] = {"ls", "cat", "get", "stat", "du", "warm", "pin"};
 
     if (args->verb->run == cli_verb_mount && args->words_n == 2)
         return CREATION_REQUIRED;

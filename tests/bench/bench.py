@@ -26,7 +26,7 @@ MODULES = ["one_node", "mounted", "loading", "audited", "mount_pause", "previous
            "commit_versions", "trees", "checkpoints", "data_sets", "cache", "object_store", "importing", "in_place", "bucket", "recovery",
            "replacing", "volumes", "appending", "shared", "shared_lookups", "shared_upload", "tagging", "first_read", "serial_write",
            "slow_writer", "write_cost", "network_rows", "origin_fleet", "scattered", "unlimited", "prefetching", "s3_reads",
-           "checked_load"]
+           "checked_load", "pools"]
 
 
 class Bench:

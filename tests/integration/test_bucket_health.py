@@ -31,6 +31,11 @@ class Access(unittest.TestCase):
             self.assertRegex(status["problems"][0], r"^storage node lacking cannot reach the bucket s3://bucket/v of volume v: .*credentials.*; restart that node")
             self.assertEqual(findings(cache), status["problems"])
 
+            # The node that lacks the login knows that without asking, so the survey of the fleet has it too.
+            fleet = ask(cluster[1], "status", "--cluster")
+            self.assertEqual([(one["code"], one["nodes"]) for one in fleet["problems"]], [("bucket_unreachable", ["lacking"])])
+            self.assertEqual([one["code"] for one in ask(lacking, "status")["health"]], ["bucket_unreachable"])
+
             lacking.stop()
             lacking.environment = cluster.server.environment(None)
             lacking.start().wait_cluster()

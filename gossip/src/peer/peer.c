@@ -5,6 +5,7 @@
 #include "bucket/bucket.h"
 #include "bucket/check/bucket_check.h"
 #include "bucket/gc/bucket_wipe.h"
+#include "bucket/owner/bucket_owner.h"
 #include "bucket/point/bucket_point.h"
 #include "bucket/write/bucket_batch.h"
 #include "cluster/control/control.h"
@@ -13,6 +14,7 @@
 #include "gossip/bucket_wipe.h"
 #include "gossip/lease.h"
 #include "gossip/metadata.h"
+#include "gossip/peer_bucket_access.h"
 #include "gossip/peer_locks.h"
 #include "gossip/peer_window.h"
 #include "gossip/scope.h"
@@ -646,6 +648,16 @@ bool gossip_peer_bucket_status(const struct gossip_peer *peer, const struct repl
                                struct gossip_bucket_status *ret_status)
 {
     return bucket_point_status_find(peer->bucket, volume, ret_status);
+}
+
+const char *gossip_peer_bucket_access_error(const struct gossip_peer *peer, const struct replica_id *volume)
+{
+    const struct bucket_volume *attached = bucket_find(peer->bucket, volume);
+
+    if (attached == NULL || !gossip_configuration_is_voter(
+                                &bucket_entry(peer->bucket, attached)->configuration, &peer->bucket->self))
+        return "";
+    return bucket_owner_error(peer->bucket, attached);
 }
 
 struct gossip_bucket_window gossip_peer_bucket_window(const struct gossip_peer *peer, bool is_upload,

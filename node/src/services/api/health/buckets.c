@@ -2,6 +2,7 @@
 #include "backends/bucket/counters.h"
 #include "gossip/bucket_access.h"
 #include "gossip/bucket_status.h"
+#include "gossip/peer_bucket_access.h"
 #include "replica/plural.h"
 #include "services/api/health/rules.h"
 
@@ -38,6 +39,19 @@ static void judge_status(struct health *health, const struct gossip_volume *volu
                       volume->name, archiver, (unsigned long long)(status->lag_ms / 60000));
 }
 
+static void report_unreachable(struct health *health, const struct gossip_volume *volume,
+                               const struct replica_id *voter, const char *reason)
+{
+    char name[GOSSIP_NAME_MAX + 1];
+
+    gossip_member_name(gossip_peer_member(health->peer), voter, name);
+    health_report(health, HEALTH_BUCKET_UNREACHABLE,
+                  "restart that node with the bucket's credentials, endpoint and any --bucket-key, as the "
+                  "other storage nodes have them (`remora up --restart`)",
+                  "storage node %s cannot reach the bucket %s of volume %s: %s", name, volume->bucket.address,
+                  volume->name, reason);
+}
+
 static void judge_own_requests(struct health *health, const struct gossip_volume *volume)
 {
     const struct node_bucket_counters *counters = node_orders_counters(health->node, &volume->id);
@@ -64,7 +78,9 @@ void health_buckets_judge(struct health *health)
 {
     const struct gossip_volume *volume;
     struct gossip_bucket_status status;
+    struct gossip_member_record self;
 
+    gossip_member_self(gossip_peer_member(health->peer), &self);
     for (size_t cursor = 0; (volume = health_next_volume(health, &cursor)) != NULL;) {
         if (volume->bucket.address[0] == '\0')
             continue;
@@ -79,9 +95,16 @@ void health_buckets_judge(struct health *health)
             continue;
         }
 
-        if (gossip_peer_bucket_status(health->peer, &volume->id, &status))
+        const char *error = gossip_peer_bucket_access_error(health->peer, &volume->id);
+        const bool is_archiver = gossip_peer_bucket_status(health->peer, &volume->id, &status);
+        if (is_archiver)
             judge_status(health, volume, &status);
-        judge_own_requests(health, volume);
+
+        /* An archiver's status has that error already. */
+        if (error[0] != '\0' && !is_archiver)
+            report_unreachable(health, volume, &self.store, error);
+        else
+            judge_own_requests(health, volume);
     }
 }
 
@@ -93,13 +116,12 @@ void health_buckets_judge_answer(struct health *health, const struct gossip_volu
     struct gossip_bucket_status status;
     struct gossip_member_record self;
     struct replica_pack_reader reader;
-    char name[GOSSIP_NAME_MAX + 1];
 
     replica_pack_reader_init(&reader, answer, n);
     if (gossip_bucket_status_read(&reader, &status) != 0)
         return;
 
-    /* health_buckets_judge covers the status of this node's own archives. */
+    /* health_buckets_judge covers what the answer says about this node. */
     gossip_member_self(member, &self);
     if (!replica_id_equal(&status.archiver, &self.store))
         judge_status(health, volume, &status);
@@ -108,13 +130,7 @@ void health_buckets_judge_answer(struct health *health, const struct gossip_volu
     if (status.is_fenced || REPLICA_READ(&reader, gossip_bucket_access_code, &access) != 0)
         return;
 
-    for (size_t i = 0; i < access.failures_n; i++) {
-        gossip_member_name(member, &access.failures[i].store, name);
-        health_report(
-            health, HEALTH_BUCKET_UNREACHABLE,
-            "restart that node with the bucket's credentials, endpoint and any --bucket-key, as the "
-            "other storage nodes have them (`remora up --restart`)",
-            "storage node %s cannot reach the bucket %s of volume %s: %s", name, volume->bucket.address,
-            volume->name, access.failures[i].reason);
-    }
+    for (size_t i = 0; i < access.failures_n; i++)
+        if (!replica_id_equal(&access.failures[i].store, &self.store))
+            report_unreachable(health, volume, &access.failures[i].store, access.failures[i].reason);
 }

@@ -169,7 +169,7 @@ class Clusters(unittest.TestCase):
         page = self.page(cluster[1], "--write")
         page.see("weights", ".volumes")
         page.driver.execute_script(axe)
-        for place, text in (("/", "weights"), ("/nodes", "storage"), ("/transfers", "No active transfers"), ("/volume/weights/notes", "today.txt"), ("/volume/weights/notes/today.txt", "replaced"), ("/commits/weights", "path"),
+        for place, text in (("/", "weights"), ("/nodes", "storage"), ("/pins", "No pool has a pin"), ("/transfers", "No active transfers"), ("/volume/weights/notes", "today.txt"), ("/volume/weights/notes/today.txt", "replaced"), ("/commits/weights", "path"),
                             ("/compare/weights/weights%40one", "modified")):
             page.driver.execute_script("location.hash = arguments[0]", place)
             page.see(text, "main")

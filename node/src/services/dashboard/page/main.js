@@ -7,6 +7,7 @@ import { refreshProblems, statusLine } from "./health.js";
 import { begin, NodeError, session, watch } from "./node.js";
 import { nodes } from "./nodes.js";
 import { overview } from "./overview.js";
+import { pins } from "./pins.js";
 import { space } from "./space.js";
 import { tags } from "./tags.js";
 import { decode, encode } from "./text.js";
@@ -68,6 +69,7 @@ function show(next) {
 function makeView(place, words, options) {
   const [name, ...rest] = words;
   if (place === "nodes") return nodes(store);
+  if (place === "pins") return pins();
   if (place === "transfers") return transfers(store);
   if (name === undefined) return overview(store);
   if (place === "volume") return volume(store, name, rest.join("/"), options.get("at"));

@@ -1,9 +1,8 @@
-// The mounts that this node serves.
+// The mounts of all nodes, with the version that each shows.
 import { each, h, mark, say, table } from "./dom.js";
+import { merged, sayNodes } from "./fleet.js";
 import { call } from "./node.js";
 import { count, shown } from "./text.js";
-
-const AGAIN_MS = 10000; // between requests, each of which an audit log records
 
 /** As `remora mounts` shows it. @param {any} mount of mount.list */
 function modeOf(mount) {
@@ -12,7 +11,6 @@ function modeOf(mount) {
     mount.read_only ? "ro" : "rw",
     mount.shared ? "shared" : !mount.read_only && !mount.scratch && commits,
     mount.cache_time_ms && `cache-time=${mount.cache_time_ms / 1000}s`,
-    mount.follow !== "off" && "follow",
     mount.verify && "verify",
     mount.preload && "preload",
     mount.scratch && "scratch",
@@ -20,43 +18,51 @@ function modeOf(mount) {
   return words.filter(Boolean).join(", ");
 }
 
-/** As `remora mounts` shows it. @param {any} mount of mount.list @returns {{text: string, isStale: boolean}} */
-function versionOf(mount) {
-  if (mount.at !== "") return { text: `@${mount.at}${mount.tag_moved ? " (moved)" : ""}`, isStale: mount.tag_moved };
-
-  // The next call in a shared mount catches up.
-  if (mount.behind > 0 && !mount.shared) return { text: `${count(mount.behind)} behind`, isStale: true };
-  return { text: mount.voters > 0 && 2 * mount.voters_alive <= mount.voters ? "unknown" : "latest", isStale: false };
+/** As `remora mounts` shows it. @param {any} mount @param {boolean} isCurrent */
+function versionOf(mount, isCurrent) {
+  if (mount.at !== "") return `@${mount.at}${isCurrent ? "" : " (moved)"}`;
+  if (!isCurrent) return `${count(mount.behind)} behind`;
+  return mount.voters > 0 && 2 * mount.voters_alive <= mount.voters ? "unknown" : "latest";
 }
 
-/** @param {HTMLElement} row @param {any} mount */
-function updateRow(row, mount) {
+/** This node tells more of its mounts than the others do. @param {string} node @param {any} mount of mount.list */
+function ownRow(node, mount) {
+  const isCurrent = mount.at === "" ? mount.behind === 0 || mount.shared : !mount.tag_moved; // The next call in a shared mount catches up.
   const volume = mount.sub === "" ? mount.volume : `${mount.volume}:/${mount.sub}`;
-  const version = versionOf(mount);
-  const texts = [shown(mount.path), shown(volume), shown(version.text), modeOf(mount), count(mount.dirty + mount.committing)];
-  texts.forEach((text, i) => say(row.children[i], text));
-  mark(row.children[2], "data-level", version.isStale ? "warn" : null);
+  const cells = [volume, versionOf(mount, isCurrent), mount.path, mount.follow_state, modeOf(mount), count(mount.dirty + mount.committing)];
+  return { node, isCurrent, cells };
 }
 
-export function mountList() {
-  const list = table("Mounts on this node", [["Directory"], ["Volume"], ["Version"], ["Mode"], ["Uncommitted", "number"]]);
-  const element = h("div.mounts", { hidden: true }, h("h2", null, "Mounts on this node"), h("div.wide", null, list.element));
-  let askedAt = 0;
-  let asking = false;
+/** @param {string} node @param {any} mount of cluster.health */
+function otherRow(node, mount) {
+  return { node, isCurrent: mount.current, cells: [mount.volume, versionOf(mount, mount.current), mount.path, mount.follow_state, "", ""] };
+}
+
+/** @param {import("./main.js").Store} store */
+export function mountList(store) {
+  const list = table("Mounts", [["Nodes"], ["Volume"], ["Version"], ["Directory"], ["Following"], ["Mode"], ["Uncommitted", "number"]]);
+  const element = h("section.mounts", { hidden: true }, h("h2", null, "Mounts"), h("div.wide", null, list.element));
+  const makeRow = () => h("tr", null, h("th", { scope: "row" }), h("td"), h("td"), h("td"), h("td"), h("td"), h("td.number"));
+
   return {
     element,
-    async update() {
-      if (asking || Date.now() - askedAt < AGAIN_MS) return;
-      asking = true;
-      try {
-        const { mounts } = await call("mount.list");
-        each(list.body, mounts, (/** @type {any} */ mount) => mount.view, () => h("tr", null, h("th", { scope: "row" }), h("td"), h("td"), h("td"), h("td.number")), updateRow);
-        element.hidden = mounts.length === 0;
-      } catch {
-        element.hidden = true;
+    /** @param {any} health of cluster.health, or null */
+    async draw(health) {
+      const own = await call("mount.list").catch(() => ({ mounts: [] })); // The status line says that the node is gone.
+      const self = store.members.find((member) => member.self);
+      /** @type {{node: string, isCurrent: boolean, cells: string[]}[]} */
+      const rows = own.mounts.map((/** @type {any} */ mount) => ownRow(self?.name ?? "this node", mount));
+      for (const node of health?.nodes ?? []) {
+        if (node.store !== self?.store) rows.push(...node.mounts.map((/** @type {any} */ mount) => otherRow(node.name, mount)));
       }
-      askedAt = Date.now();
-      asking = false;
+
+      const staleFirst = merged(rows).sort((a, b) => Number(a.isCurrent) - Number(b.isCurrent));
+      each(list.body, staleFirst, (group) => group.key, makeRow, (row, group) => {
+        sayNodes(row.children[0], group.nodes);
+        group.cells.forEach((/** @type {string} */ text, /** @type {number} */ i) => say(row.children[i + 1], shown(text)));
+        mark(row.children[2], "data-level", group.isCurrent ? null : "warn");
+      });
+      element.hidden = rows.length === 0;
     },
   };
 }

@@ -1,7 +1,8 @@
 // Who is here.
 import { each, h, mark, say, table } from "./dom.js";
+import { fleetHealth, survey } from "./fleet.js";
 import { mountList } from "./mounts.js";
-import {bytes, rate, shown} from "./text.js";
+import { bytes, rate, shown } from "./text.js";
 
 const WORDS = /** @type {Record<string, string>} */ ({ alive: "alive", suspect: "not responding", dead: "dead", left: "has left" });
 const ORDER = ["dead", "suspect", "alive", "left"]; // what needs somebody comes first
@@ -35,46 +36,47 @@ export function field(store) {
   };
 }
 
-/** @param {import("./main.js").Store} store @returns {import("./main.js").View} */
-export function nodes(store) {
-    const {element, body} = table("Nodes", [
-        [ "Name" ], [ "State" ], [ "Zone" ], [ "Role" ], [ "Cache group" ], [ "Version" ], [ "In", "number" ],
-        [ "Out", "number" ], [ "Saved by differences", "number" ], [ "Address" ]
-    ]);
-    const mounts = mountList();
-    return {
-        title : "Nodes",
-        element :
-            h("section.who", null, h("h1", null, "Nodes"), h("div.wide", null, element), mounts.element),
-        update() {
-            mounts.update();
-            const figures =
-                new Map((store.transfers?.nodes ?? []).map((/** @type {any} */ node) => [node.store, node]));
-            each(
-                body,
-                sorted(store.members),
-                (member) => member.store,
-                () => h("tr", null, h("th", {scope : "row"}), h("td"), h("td"), h("td"), h("td"), h("td"),
-                        h("td.number"), h("td.number"), h("td.number"), h("td")),
-                (row, member) => {
-                    const figure = /** @type {any} */ (figures.get(member.store));
-                    const texts = [
-                        shown(member.name) + (member.self ? " (this node)" : ""),
-                        WORDS[member.state] ?? member.state,
-                        shown(member.zone),
-                        member.roles.includes("vote") ? "storage" : "cache",
-                        shown(member.cache_group),
-                        member.version,
-                        figure?.answered ? rate(figure.receive_rate) : "",
-                        figure?.answered ? rate(figure.send_rate) : "",
-                        figure?.saved_bytes > 0 ? bytes(figure.saved_bytes) : "",
-                        member.endpoint.replace(/^tcp:\/\//, ""),
-                    ];
-                    texts.forEach((text, i) => say(row.children[i], text));
-                    mark(row, "data-state", member.state);
-                },
-            );
-        },
-    };
+/** @param {any} member @param {any} figures its row of cluster.transfers, if it has one */
+function cellsOf(member, figures) {
+  return [
+    shown(member.name) + (member.self ? " (this node)" : ""),
+    WORDS[member.state] ?? member.state,
+    shown(member.zone),
+    member.roles.includes("vote") ? "storage" : "cache",
+    shown(member.cache_group),
+    member.version,
+    figures?.answered ? rate(figures.receive_rate) : "",
+    figures?.answered ? rate(figures.send_rate) : "",
+    figures?.saved_bytes > 0 ? bytes(figures.saved_bytes) : "",
+    member.endpoint.replace(/^tcp:\/\//, ""),
+  ];
 }
 
+/** @param {import("./main.js").Store} store @returns {import("./main.js").View} */
+export function nodes(store) {
+  /** @type {[string, string?][]} */
+  const columns = [["Name"], ["State"], ["Zone"], ["Role"], ["Cache group"], ["Version"], ["In", "number"], ["Out", "number"], ["Saved by differences", "number"], ["Address"]];
+  const { element, body } = table("Nodes", columns);
+  const makeRow = () => h("tr", null, h("th", { scope: "row" }), ...columns.slice(1).map(([, kind]) => h("td", { class: kind })));
+  const health = fleetHealth();
+  const mounts = mountList(store);
+  const fleet = survey(async (answer) => {
+    health.draw(answer);
+    await mounts.draw(answer);
+  });
+
+  return {
+    title: "Nodes",
+    element: h("div.fleet", null, h("h1", null, "Nodes"), health.element, fleet.element, h("div.who.scrolls", { tabindex: "0" }, element), mounts.element),
+    update() {
+      if (store.status === null) return;
+      fleet.update();
+
+      const figures = new Map((store.transfers?.nodes ?? []).map((/** @type {any} */ node) => [node.store, node]));
+      each(body, sorted(store.members), (member) => member.store, makeRow, (row, member) => {
+        cellsOf(member, figures.get(member.store)).forEach((text, i) => say(row.children[i], text));
+        mark(row, "data-state", member.state);
+      });
+    },
+  };
+}

@@ -1,7 +1,25 @@
-// Keeps a view as new as its volume.
+// When a view asks the node again.
 import { statusOf } from "./health.js";
 
 const AGAIN_MS = 2000; // between two reloads while the volume keeps changing
+
+/**
+ * Returns a function for the view's update(). It starts `action`, unless that is running or has ended less than `ms` ago.
+ * @param {number} ms
+ * @param {() => Promise<unknown>} action
+ */
+export function every(ms, action) {
+  let dueAt = 0;
+  return async () => {
+    if (Date.now() < dueAt) return;
+    dueAt = Infinity;
+    try {
+      await action();
+    } finally {
+      dueAt = Date.now() + ms;
+    }
+  };
+}
 
 /**
  * Returns a function for the view's update(). It calls `reload` after a commit to the volume, and when the volume was deleted or
@@ -18,16 +36,12 @@ export function onChange(store, name, reload) {
   }
 
   let seen = state();
-  let dueAt = 0;
-  return async () => {
-    if (state() === seen || Date.now() < dueAt) return;
+  const reloadIfDue = every(AGAIN_MS, () => {
     seen = state();
-    dueAt = Infinity;
-    try {
-      await reload();
-    } finally {
-      dueAt = Date.now() + AGAIN_MS;
-    }
+    return reload();
+  });
+  return () => {
+    if (state() !== seen) reloadIfDue();
   };
 }
 

@@ -136,17 +136,18 @@ class RefusedSaves(remora.AloneTest):
                 self.assertEqual((done.returncode, self.files()), (0, files), done.stderr)
 
     def test_a_full_volume_keeps_a_renamed_directory(self) -> None:
-        for files_n in 0, 2100:  # A large directory moves by one record.
-            with self.subTest(files_n=files_n):
+        # A large directory moves by one record. The quota refuses the whole commit of the last job, with its rename.
+        for files_n, removal, kept in (0, "rm -r old", "old"), (2100, "rm -r old", "old"), (2100, "rm old/model; echo 2 >step", "ck1"):
+            with self.subTest(files_n=files_n, removal=removal):
                 self.create("ck1/model")
                 self.node.cli("volume", "set", self.volume, "--quota", "100M")
                 self.assertEqual(self.run_job(f"cd ck1; seq {files_n} | xargs -r touch").returncode, 0)
                 self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
 
-                done = self.run_job("mkdir ck2; mv ck1 old; rm -r old")
-                self.assertEqual((done.returncode, self.files()), (1, ["old"]), done.stderr)
-                self.assert_has("old/model", OLD)
-                self.assertEqual(len(self.node.cli("ls", self.volume, "old").stdout.split()), 1 + files_n)
+                done = self.run_job(f"mkdir ck2; mv ck1 old; {removal}")
+                self.assertEqual((done.returncode, self.files()), (1, [kept]), done.stderr)
+                self.assert_has(f"{kept}/model", OLD)
+                self.assertEqual(len(self.node.cli("ls", self.volume, kept).stdout.split()), 1 + files_n)
 
     def test_a_run_that_commits_on_success_fails_too(self) -> None:
         """Until its commit, only the job's own files count."""

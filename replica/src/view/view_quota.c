@@ -153,6 +153,14 @@ static struct span find_span(const struct counting *counting, const struct repli
     return span;
 }
 
+static int count_beneath(const struct counting *counting, const struct span *span,
+                         const struct replica_target_name *name, uint64_t *ret_usage)
+{
+    if (span->graft != NULL)
+        return count_grafted(counting, span->graft, name, ret_usage);
+    return count_applied(counting, name, ret_usage);
+}
+
 /* A target counts where the walk meets the newest record of a span. */
 static int count_record(const struct replica_target_name *name, uint64_t generation, void *context)
 {
@@ -170,10 +178,8 @@ static int count_record(const struct replica_target_name *name, uint64_t generat
     while (is_newest && rv == 0 && counting->withholds && is_withheld(view, &record))
         rv = view_record_newest(view, &overlay, span.low - 1, record.generation - 1, &record);
 
-    if (is_newest && rv == 0 && span.graft != NULL)
-        rv = count_grafted(counting, span.graft, name, &before);
-    else if (is_newest && rv == 0 && counting->has_base)
-        rv = count_applied(counting, name, &before);
+    if (is_newest && rv == 0 && counting->has_base)
+        rv = count_beneath(counting, &span, name, &before);
 
     /* Without a base, a directory may be an old one, or only hold files while they are written. */
     const bool is_counted = counting->has_base || record.entry.kind != REPLICA_KIND_DIRECTORY;
@@ -184,13 +190,13 @@ static int count_record(const struct replica_target_name *name, uint64_t generat
     return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* The record is staged or withheld, so it changes nothing. */
 }
 
-/* Counts the record, and weighs it against the trailing removals. */
+/* Counts the record, and weighs it against the trailing removals. The walk visits the generations in ascending order. */
 static int weigh_record(const struct replica_target_name *name, uint64_t generation, void *context)
 {
     struct counting *counting = context;
     const int64_t before = counting->usage;
     struct view_record record = {0};
-    uint64_t applied = 0;
+    uint64_t beneath = 0;
 
     /* A refusal begins a generation, so the saves that came before it do not count. */
     if (counting->largest_removed == 0 && generation != counting->generation)
@@ -203,8 +209,11 @@ static int weigh_record(const struct replica_target_name *name, uint64_t generat
         rv = view_record_find(counting->view, name, &record);
 
     if (rv == 0 && record.generation == generation && view_removals_is_trailing(counting->view, &record)) {
-        rv = count_applied(counting, name, &applied);
-        const int64_t removed = (int64_t)applied + growth;
+        const struct span span = find_span(counting, name, generation);
+
+        /* The removal is withheld, so the growth is that of the file which it removes, over what lies beneath the span. */
+        rv = count_beneath(counting, &span, name, &beneath);
+        const int64_t removed = (int64_t)beneath + growth;
         if (removed > (int64_t)counting->largest_removed)
             counting->largest_removed = (uint64_t)removed;
     } else {

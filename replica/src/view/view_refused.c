@@ -146,6 +146,12 @@ static void add_draft(struct refusals *refusals, uint64_t draft)
     replica_u64_encode(draft, refusals->drafts[refusals->drafts_n++]);
 }
 
+static bool has_quota(const struct replica_view *view)
+{
+    struct replica_view_quota quota;
+    return replica_view_quota_find(view, &quota);
+}
+
 int replica_view_refused_note(struct replica_view *view, struct replica_path path,
                               struct replica_kv_batch *log)
 {
@@ -164,20 +170,15 @@ int replica_view_refused_note(struct replica_view *view, struct replica_path pat
         add_draft(&refusals, record.entry.blob.draft);
         store_refusals(view, &refusals, log);
 
-        /* The last checkpoint may be uncommitted, and its removal must not overwrite its record. */
-        if (!replica_view_shared_is_enabled(view))
+        /* The last checkpoint may be uncommitted, and its removal must not overwrite its record. Without a quota, the
+         * disk is full, and a removal has to free its space at once. */
+        if (has_quota(view) && !replica_view_shared_is_enabled(view))
             view_unfinished_begin_generation(view, log);
     }
 
     view_record_close(&record);
     close_refusals(&refusals);
     return rv;
-}
-
-static bool has_quota(const struct replica_view *view)
-{
-    struct replica_view_quota quota;
-    return replica_view_quota_find(view, &quota);
 }
 
 /* Refused names. After an error of the store, removals wait as they would without a refusal. */

@@ -58,7 +58,7 @@ class OneNode(unittest.TestCase):
     def test_commands_take_a_url_and_those_that_manage_a_volume_create_none(self):
         url = "s3://bucket/read"
         self.cluster.put({"read/a.txt": b"1", "read/d/b c:@%41": b"22"})
-        for words in ("ls", url, "--local"), ("log", url), ("evict", url), ("pin", f"{url}/"), ("refresh", url):
+        for words in ("ls", url, "--local"), ("log", url), ("evict", url), ("unpin", f"{url}/"), ("refresh", url):
             self.refused(f"`remora volume create NAME --origin {url}`", *words, code=1)
         self.assertNotIn(url, origins_of(self.node))
         self.cluster.create("other-name", url=f"{url}/")

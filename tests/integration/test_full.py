@@ -528,6 +528,20 @@ class Full(unittest.TestCase):
         self.assertEqual(self.until(cache, "cat", "v", "/a").stdout, files["a"])
         self.assertNotIn("content_damaged", cache.tail())
 
+    def test_a_failed_cache_is_not_ready_for_its_pool(self):
+        """Its store may evict the pool's data in order to reopen."""
+        disk = self.disk("disk", 64)
+        cluster = self.enterContext(remora.Cluster(1))
+        cache = cluster.add("cache", "--pool", "gpu")
+        cache.data = os.path.join(disk.path, "data")
+        cache.start().wait_cluster()
+        cluster[1].cli("volume", "create", "v")
+        cluster[1].cli("put", "v", "-", "weights", input=self.rng.randbytes(MIB))  # too little to make room
+        cluster[1].cli("pin", "v", "--pool", "gpu", "--wait")
+
+        disk.fill_with_next_write_failing(cache)
+        self.assertIn(b"its store has failed", cache.cli("pin", "--json").stdout, cache.tail())
+
     @remora.full("a large transfer")
     def test_a_cache_makes_room_for_what_is_read(self):
         disk = self.disk("disk", 96)

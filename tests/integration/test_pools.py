@@ -97,6 +97,28 @@ class Pools(PoolCase):
             node.start().cli("wait", "--pins")
             self.assertTrue(is_local(node, "models@next", "llama/weights"))
 
+    def test_a_returning_node_waits_for_the_first_volume_that_it_may_read(self) -> None:
+        node = self.add("gpu1", "--pool", "gpu", scope=("--volume", "later:ro"))
+        node.cli("wait", "--pins")
+        self.assertEqual(node.stop(), 0)
+        self.voter.cli("volume", "create", "later")
+        self.voter.cli("put", "later", "-", "/weights", input=content("later"))
+        self.voter.cli("pin", "later", "--pool", "gpu")
+
+        node.start().cli("wait", "--pins")
+        self.assertEqual(state_of(node), "ready")
+
+    def test_a_pin_whose_path_is_gone_is_not_ready(self) -> None:
+        node = self.add("gpu1", "--pool", "gpu")
+        self.wait()
+        self.voter.cli("mv", "models", "/llama", "/renamed")
+        self.voter.cli("tag", "models", "next", "--force")
+        self.assertRegex(node.cli("wait", "--pins", "--timeout", "1", check=3).stderr, b"is stalled: .*llama")
+
+        self.voter.cli("mv", "models", "/renamed", "/llama")
+        self.voter.cli("tag", "models", "next", "--force")
+        node.cli("wait", "--pins")
+
     def test_a_wait_names_the_nodes_that_are_not_ready(self) -> None:
         self.add("good", "--pool", "gpu")
         small = self.add("small", "--pool", "gpu", "--cache-size", "3M")
@@ -117,6 +139,7 @@ class Pools(PoolCase):
         small.cli("wait")
         with small.api() as api:
             self.assertIn(("pool_pin_fails", "warning"), [(one["code"], one["severity"]) for one in api.call("node.health")["problems"]])
+        self.assertIn(b"`remora unpin models --pool gpu`", small.cli("doctor", check=None).stdout)
         small.cli("pin", "models", "tokenizer")
         remora.wait_for("the node's own pin is not fetched", lambda: is_local(small, "models", "tokenizer"))
 
@@ -231,8 +254,9 @@ class PreviousRelease(PoolCase):
         releases.restart(self.voter, releases.PREVIOUS)
         self.put("note", b"written by 0.7")
 
-        operator = self.cluster.add("operator").start()
+        operator = self.cluster.add("operator", "--pool", "gpu").start()
         operator.wait_cluster()
+        self.assertIn(b"n1 runs a release that has no pools", operator.cli("wait", "--pins", check=3).stderr)
         self.assertIn(b"upgrade n1 first", operator.cli("pin", "models", "--pool", "gpu", check=2).stderr)
 
 

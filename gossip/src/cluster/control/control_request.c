@@ -703,8 +703,11 @@ int control_request_propose(struct gossip_control *control, const struct gossip_
         return 0;
 
     if (!admit_proposal(control, message->from, &proposal)) {
-        const struct control_outcome denied = {.id = proposal.id, .code = REPLICA_E_DENIED};
+        struct control_outcome denied = {.id = proposal.id, .code = REPLICA_E_DENIED};
 
+        /* Even a denied look-up updates the caller's registry: an outdated copy may lack every name that it may use. */
+        if (proposal.kind == CONTROL_LOOKUP)
+            denied.index = control->registry.index;
         send_outcome(control, reply_to, &denied, NULL, update);
         return REPLICA_E_DENIED;
     }

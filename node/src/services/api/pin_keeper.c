@@ -258,20 +258,28 @@ static void yield_space(struct api_pin_keeper *keeper)
     }
 }
 
+/* Discards the result of a pool's keeper once it no longer holds: after `pin --pool`, a move of the tag, or an eviction. The
+ * caller then updates keeper->index, and begins the next check. */
 static void follow_pool_pin(struct api_pin_keeper *keeper, const struct gossip_volume *volume)
 {
     /* A check that is still waiting for the metadata will find the tag where it is then. */
     const bool awaits_metadata = keeper->is_checking && keeper->seq == ANY_SEQ;
+    /* Any change of the record counts, because a repeated `pin --pool` changes nothing but the index. */
     const bool is_pinned_again = volume->index != keeper->index;
 
     if (is_pinned_again || (!awaits_metadata && has_tag_moved(keeper))) {
         /* The files that it may be fetching need not be pinned any more. */
         cancel_check(keeper);
         start_over(keeper);
+
+        /* The command may follow a move of the tag that this node has not heard of. */
         keeper->needs_quorum = keeper->needs_quorum || is_pinned_again;
+
+        /* The next check searches all files, so it covers the moves and evictions until now. */
         keeper->tree = find_tree(keeper);
         keeper->yields = gossip_cache_status(peer_of(keeper->api)).pool_yields;
     } else if (may_have_yielded(keeper) && !keeper->has_yielded) {
+        /* With has_yielded, a search is due already. Cancelling it for each further eviction could keep it from ever ending. */
         yield_space(keeper);
     }
 }
@@ -491,6 +499,14 @@ static bool is_pinned(const struct gossip_peer *peer, const struct gossip_pin *w
     return false;
 }
 
+static bool has_store_failed(const struct gossip_peer *peer)
+{
+    struct gossip_member_record self;
+
+    gossip_member_self(gossip_peer_member(peer), &self);
+    return self.store_state == GOSSIP_STORE_FAILED;
+}
+
 void api_pin_keeper_count_pool_pin(const struct node_api *api, const struct gossip_volume *volume,
                                    const struct gossip_pool_pin *pin, struct gossip_pool_progress *total)
 {
@@ -506,6 +522,11 @@ void api_pin_keeper_count_pool_pin(const struct node_api *api, const struct goss
         snprintf(progress.problem, sizeof progress.problem,
                  "its pools have more than %d pins; pin directories instead of single files",
                  GOSSIP_PINS_POOL_MAX);
+    } else if (has_store_failed(peer_of(api))) {
+        /* A failed store sheds the data of pools without telling the keepers (node_shed.c). They are made again when it reopens. */
+        progress.state = GOSSIP_POOL_STALLED;
+        snprintf(progress.problem, sizeof progress.problem,
+                 "its store has failed; `remora status` on that node gives the reason");
     } else if (keeper != NULL && keeper->index == volume->index && !has_tag_moved(keeper)) {
         progress = keeper->progress;
         if (progress.state == GOSSIP_POOL_READY && may_have_yielded(keeper))
@@ -514,8 +535,8 @@ void api_pin_keeper_count_pool_pin(const struct node_api *api, const struct goss
     add_progress(&progress, total);
 }
 
-void api_pin_keeper_count_pools(const struct node_api *api, const struct gossip_volume *volume,
-                                struct gossip_pool_progress *total)
+static void count_pools(const struct node_api *api, const struct gossip_volume *volume,
+                        struct gossip_pool_progress *total)
 {
     struct gossip_member_record self;
     struct gossip_pool_pin pin;
@@ -533,7 +554,7 @@ void api_pin_keeper_count_volume(const struct node_api *api, const struct gossip
 
     if (own != NULL)
         add_progress(&own->progress, total);
-    api_pin_keeper_count_pools(api, volume, total);
+    count_pools(api, volume, total);
 }
 
 const char *api_pin_keeper_state_name(enum gossip_pool_state state)

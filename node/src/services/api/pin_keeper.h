@@ -24,9 +24,6 @@ void api_pin_keeper_close(struct node_api *api);
 /* A pin from the volume's record. It is refused unless this node is in its pool. */
 void api_pin_keeper_count_pool_pin(const struct node_api *api, const struct gossip_volume *volume,
                                    const struct gossip_pool_pin *pin, struct gossip_pool_progress *total);
-/* The volume's pins for all pools of this node. */
-void api_pin_keeper_count_pools(const struct node_api *api, const struct gossip_volume *volume,
-                                struct gossip_pool_progress *total);
 /* All pins of the volume on this node: its own, and those of its pools. */
 void api_pin_keeper_count_volume(const struct node_api *api, const struct gossip_volume *volume,
                                  struct gossip_pool_progress *total);

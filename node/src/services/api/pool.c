@@ -18,7 +18,7 @@ static int fail_too_many(struct api_call *call)
     return api_call_fail(
         call, REPLICA_E_LIMIT,
         "a volume can have %d pins for pools, with %d bytes of names and paths; pin directories "
-        "instead of single files, or remove old pins with `remora unpin --pool`",
+        "instead of single files, or remove old pins with `remora unpin VOL --pool NAME`",
         GOSSIP_POOL_PINS_MAX, GOSSIP_POOL_PINS_BYTES_MAX);
 }
 

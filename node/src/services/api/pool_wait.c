@@ -15,8 +15,8 @@ struct waiting {
     uint64_t hope_ms; /* when no pin was stalled */
 };
 
-/* Operation: a node that was offline may not know the pins yet. A look-up brings its whole copy of the registry up to date, but
- * only with a name that its credential covers. */
+/* Operation: a node that was offline may not know the pins yet. A look-up brings its whole copy of the registry up to date.
+ * If its credential does not cover the name, the copy only reaches that of the voter that denies the look-up. */
 static void update_registry(struct api_call *call, struct waiting *waiting)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
@@ -38,6 +38,36 @@ static void update_registry(struct api_call *call, struct waiting *waiting)
         }
     }
     api_request_await(call, &request);
+}
+
+/* Whether a look-up that ended with this code has updated the registry. */
+static bool is_answer(int code)
+{
+    return code == 0 || code == REPLICA_E_NOTFOUND || code == REPLICA_E_DELETED || code == REPLICA_E_DENIED;
+}
+
+/* A storage node of a release without pools hands out the registry without their pins. Returns 0, or answers the call. */
+static int check_storage_nodes(struct api_call *call)
+{
+    const struct gossip_member *member = gossip_peer_member(api_peer(call));
+    struct gossip_member_record record;
+
+    gossip_member_self(member, &record);
+    if (record.pools[0] == '\0')
+        return 0;
+
+    for (size_t cursor = 0; gossip_member_next(member, &cursor, &record);) {
+        const bool is_live_storage =
+            (record.roles & GOSSIP_MEMBER_VOTE) != 0 && record.state <= GOSSIP_MEMBER_SUSPECT;
+
+        if (is_live_storage && (record.features & GOSSIP_FEATURE_POOL_PINS) == 0)
+            return api_call_fail(call, REPLICA_E_UNAVAILABLE,
+                                 "storage node %s runs a release that has no pools, so this node may not "
+                                 "know all pins of its pools; "
+                                 "upgrade that node",
+                                 record.name);
+    }
+    return 0;
 }
 
 /* Returns the volume whose pins have the worst state, or NULL if all are ready. */
@@ -96,12 +126,16 @@ void api_pool_wait_for_node(struct api_call *call)
 
     API_TASK (call) {
         API_AWAIT(call, update_registry(call, waiting));
-        if (call->code == REPLICA_E_UNAVAILABLE || call->code == REPLICA_E_INDETERMINATE ||
-            call->code == REPLICA_E_BUSY) {
+        /* That voter may lag behind the leader, but the copy now has the names that this node may use. */
+        if (call->code == REPLICA_E_DENIED)
+            API_AWAIT(call, update_registry(call, waiting));
+        if (!is_answer(call->code)) {
             api_call_fail(call, REPLICA_E_UNAVAILABLE,
                           "the control log did not answer, so this node may not know all pins of its pools");
             return;
         }
+        if (check_storage_nodes(call) != 0)
+            return;
 
         api_pin_keeper_renew(call->api);
         waiting->hope_ms = node_now_ms();

@@ -217,6 +217,15 @@ int api_selection_of(const struct replica_id *volume, struct replica_path path,
     return code;
 }
 
+int api_selection_check(struct api_call *call, struct api_selection *selection)
+{
+    int code = 0;
+
+    for (size_t i = 0; i < selection->n && code == 0; i++)
+        code = check_exists(call, selection, selection->paths[i].path);
+    return code;
+}
+
 int api_selection_of_pins(const struct api_call *call, const struct replica_id *volume,
                           struct api_selection *ret_selection)
 {

@@ -47,6 +47,8 @@ int api_selection_read(struct api_call *call, const struct replica_id *volume,
 /* One path, whether it is there or not. Errors: NOMEM. */
 int api_selection_of(const struct replica_id *volume, struct replica_path path,
                      struct api_selection *ret_selection);
+/* Whether each path leads to something. 0, or the call is answered. */
+int api_selection_check(struct api_call *call, struct api_selection *selection);
 /* This node's own pins of it. Errors: NOMEM. */
 int api_selection_of_pins(const struct api_call *call, const struct replica_id *volume,
                           struct api_selection *ret_selection);

@@ -581,6 +581,8 @@ static void begin_warming(struct api_call *call)
     if (is_keeper) { /* What is pinned need not be held. */
         if (api_pin_keeper_select(call, &warming->selection) != 0)
             api_call_fail(call, REPLICA_E_NOMEM, NULL);
+        else if (warming->is_for_pool) /* A version that lacks the path would be ready at once. */
+            (void)api_selection_check(call, &warming->selection);
     } else if (API_PARAMS(call, API_BOOL("wait", &warming->waits)) == 0 &&
                api_selection_read(call, &call->volume_id, &call->version, &warming->selection) == 0) {
         for (size_t i = 0; i < warming->selection.n; i++)

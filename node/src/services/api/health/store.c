@@ -78,21 +78,40 @@ static void judge_pins(struct health *health)
     }
 }
 
-/* Only a warning: the node works without that data, and the pin may be meant for larger machines. */
+/* Returns whether the pin fails. That is only a warning: the node works without that data, and the pin may be meant for larger
+ * machines. */
+static bool judge_pool_pin(struct health *health, const struct gossip_volume *volume,
+                           const struct gossip_pool_pin *pin)
+{
+    struct gossip_pool_progress progress = {0};
+    char remedy[HEALTH_REMEDY_SIZE];
+
+    api_pin_keeper_count_pool_pin(health->api, volume, pin, &progress);
+    if (progress.state < GOSSIP_POOL_STALLED)
+        return false;
+
+    snprintf(remedy, sizeof remedy,
+             "remove the cause, or end the pool's pins of the volume on a storage node with `remora unpin %s "
+             "--pool %s`",
+             volume->name, pin->pool);
+    health_report(health, HEALTH_POOL_PIN_FAILS, remedy,
+                  "this node lacks files of volume %s that are pinned for its pool: %s", volume->name,
+                  progress.problem);
+    return true;
+}
+
 static void judge_pool_pins(struct health *health)
 {
     const struct gossip_volume *volume;
+    struct gossip_member_record self;
 
+    gossip_member_self(gossip_peer_member(health->peer), &self);
     for (size_t cursor = 0; (volume = health_next_volume(health, &cursor)) != NULL;) {
-        struct gossip_pool_progress progress = {0};
+        struct gossip_pool_pin pin;
 
-        api_pin_keeper_count_pools(health->api, volume, &progress);
-        if (progress.state >= GOSSIP_POOL_STALLED)
-            health_report(
-                health, HEALTH_POOL_PIN_FAILS,
-                "remove the cause, or end the pin with `remora unpin --pool`; `remora pin` lists the pins",
-                "this node lacks files of volume %s that are pinned for its pool: %s", volume->name,
-                progress.problem);
+        for (size_t at = 0; gossip_pool_pins_next(&volume->pool_pins, &at, &pin);)
+            if (gossip_pool_is_among(pin.pool, self.pools) && judge_pool_pin(health, volume, &pin))
+                break;
     }
 }
 

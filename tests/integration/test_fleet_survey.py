@@ -115,8 +115,12 @@ class Fleet(unittest.TestCase):
         self.assertEqual(shown("volume", "nodes", "v"), {tagged: (release, False), latest: (commit, True)})
         self.assertEqual(shown("status", "--cluster"), {tagged: (release, True), latest: (commit, True)})
 
+        self.voter.cli("tag", "v", "apart")
+        wait_for_text(self.voter, "volume nodes v@apart", f"v@old, release {release} on 1 node")
+
         self.voter.cli("put", "v", "-", "/new", input=b"new")
         self.voter.cli("tag", "v", "old", "--force")
+        wait_for_text(self.voter, "volume nodes v@old", f"v@old, release {release} (another version) on 1 node")
         for version in "v", "v@old":
             self.assertEqual(shown("volume", "nodes", version), {tagged: (release, False), latest: (commit, False)})
         self.assertEqual([mount["path"] for mount in survey(reader, "volume", "nodes", "v")["nodes"]["cache"]["mounts"]], ["", ""])

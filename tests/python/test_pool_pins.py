@@ -50,11 +50,13 @@ def test_a_full_node_fails_the_wait_unless_enough_others_are_ready(cluster):
     assert caught.value.errno == errno.ENOSPC
 
     assert {node.name: node.state for node in version.pin_pool("all", min_nodes=1)} == {"large": "ready", "small": "full"}
+    with pytest.raises(remora.Error, match="1 of 2 nodes of pool all are ready, but min_nodes is 3"):
+        version.pin_pool("all", min_nodes=3, timeout=1)
     version.unpin_pool("all")
 
 
 def test_a_pool_without_nodes_is_never_ready(cluster):
-    with pytest.raises(TimeoutError, match="0 of 1 nodes of pool gpus"):
+    with pytest.raises(TimeoutError, match="no live node was started with --pool gpus"):
         release(cluster[1]).pin_pool("gpus", wait=True, timeout=0)
     with pytest.raises(remora.Invalid, match="min_nodes"):
         release(cluster[1]).pin_pool("gpus", min_nodes=-1)

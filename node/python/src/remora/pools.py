@@ -41,9 +41,15 @@ def _nodes_of(poll: dict[str, Any]) -> list[PoolNode]:
     return [PoolNode(node["name"], node["state"], node["bytes"], node["present"], node["problem"]) for node in poll["nodes"]]
 
 
-def _describe(pool: str, poll: dict[str, Any], wanted: int) -> str:
+def _describe(pool: str, poll: dict[str, Any], live: int, min_nodes: int | None) -> str:
+    summary = f"{poll['counts']['ready']} of {live} nodes of pool {pool} are ready"
+    if live == 0:
+        summary = f"no live node was started with --pool {pool}"
+    elif min_nodes is not None:
+        summary += f", but min_nodes is {min_nodes}"
+
     others = [f"{node.name} is {node.state}: {node.problem}".rstrip(": ") for node in _nodes_of(poll) if node.state != "ready"]
-    return "; ".join([f"{poll['counts']['ready']} of {wanted} nodes of pool {pool} are ready", *others[:NAMED_MAX]])
+    return "; ".join([summary, *others[:NAMED_MAX]])
 
 
 def _wait(socket_path: str, params: dict[str, Any], min_nodes: int | None, timeout: float) -> dict[str, Any]:
@@ -63,7 +69,7 @@ def _wait(socket_path: str, params: dict[str, Any], min_nodes: int | None, timeo
             return poll
 
         if is_late or (min_nodes is None and hopeless > 0 and busy == 0):
-            text = _describe(params["pool"], poll, wanted)
+            text = _describe(params["pool"], poll, live, min_nodes)
             raise Error(errno.EIO, text) if hopeless + counts["stalled"] > 0 else TimeoutError(errno.ETIMEDOUT, text)
 
         time.sleep(delay)

@@ -12,7 +12,8 @@
 
 #include <stdio.h>
 
-#define QUOTA_REMEDY "remove files, or raise the quota with `remora volume set %s --quota SIZE`"
+#define QUOTA_REMEDY                                                                                         \
+    "remove files, or raise the quota on a storage node with `remora volume set %s --quota SIZE`"
 
 /* Returns "" if the cluster no longer knows the volume. */
 static const char *name_volume(const struct health *health, const struct replica_id *id)

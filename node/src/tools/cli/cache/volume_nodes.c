@@ -7,30 +7,43 @@
 
 #define ROWS_MAX   20 /* A larger fleet gets only the summary, unless --all is given. */
 #define GROUPS_MAX 8  /* lines about the fleet's pins, and about its mounts */
-#define ID_DIGITS  12
+#define ID_DIGITS  12 /* of a commit. Commands accept only the whole id of a release. */
 #define LABEL_TEXT 512
 
 /* Writes what a pin keeps, or what a mount shows. */
-typedef void describe_fn(const struct cli_value *item, char ret_text[LABEL_TEXT]);
+typedef void describe_fn(const struct cli_value *answer, const struct cli_value *item,
+                         char ret_text[LABEL_TEXT]);
 
-static void describe_pin(const struct cli_value *pin, char ret_text[LABEL_TEXT])
+static void describe_pin(const struct cli_value *answer, const struct cli_value *pin,
+                         char ret_text[LABEL_TEXT])
 {
     const char *at = cli_value_label(pin, "at");
 
+    (void)answer;
     snprintf(ret_text, LABEL_TEXT, "%s%s%s:/%s", cli_value_label(pin, "volume"), at[0] != '\0' ? "@" : "", at,
              cli_value_label(pin, "path"));
 }
 
-static void describe_mount(const struct cli_value *mount, char ret_text[LABEL_TEXT])
+static void describe_mount(const struct cli_value *answer, const struct cli_value *mount,
+                           char ret_text[LABEL_TEXT])
 {
     const char *at = cli_value_label(mount, "at");
-    const char *kind = cli_value_has(mount, "release") ? "release" : "commit";
+    const char *verdict = "";
     char id[LABEL_TEXT / 4] = "";
 
-    if (cli_value_has(mount, kind))
-        snprintf(id, sizeof id, ", %s %.*s", kind, ID_DIGITS, cli_value_label(mount, kind));
-    snprintf(ret_text, LABEL_TEXT, "%s%s%s%s (%s version)", cli_value_label(mount, "volume"),
-             at[0] != '\0' ? "@" : "", at, id, cli_value_bool(mount, "current") ? "this" : "another");
+    if (cli_value_has(mount, "release"))
+        snprintf(id, sizeof id, ", release %s", cli_value_label(mount, "release"));
+    else if (cli_value_has(mount, "commit"))
+        snprintf(id, sizeof id, ", commit %.*s", ID_DIGITS, cli_value_label(mount, "commit"));
+
+    /* Tags that were made separately have different ids even with the same files, so a mount of another name gets no verdict. */
+    if (cli_value_bool(mount, "current"))
+        verdict = " (this version)";
+    else if (strcmp(at, cli_value_label(answer, "at")) == 0)
+        verdict = " (another version)";
+
+    snprintf(ret_text, LABEL_TEXT, "%s%s%s%s%s", cli_value_label(mount, "volume"), at[0] != '\0' ? "@" : "",
+             at, id, verdict);
 }
 
 /* The summary */
@@ -44,7 +57,7 @@ static void print_version(const struct cli_value *answer)
     cli_fleet_begin_line(&heading);
     printf("%s%s%s", cli_value_label(answer, "volume"), at[0] != '\0' ? "@" : "", at);
     if (cli_value_has(answer, "release"))
-        printf(", release %.*s", ID_DIGITS, cli_value_label(answer, "release"));
+        printf(", release %s", cli_value_label(answer, "release"));
     printf(": %llu %s, %s to cache\n", files, replica_plural(files, "file", "files"),
            CLI_SIZE(cli_value_number(answer, "bytes")));
 }
@@ -104,7 +117,7 @@ static void print_groups(const struct cli_value *answer, const char *key, descri
             struct group *group = groups;
             char text[LABEL_TEXT];
 
-            describe(item, text);
+            describe(answer, item, text);
             while (group < groups + GROUPS_MAX && group->names.n > 0 && strcmp(group->text, text) != 0)
                 group++;
             if (group < groups + GROUPS_MAX)
@@ -150,7 +163,7 @@ static void print_node(const struct cli_value *answer, const struct cli_value *n
     printf("%c%3u %%", cli_value_bool(answer, "estimated") ? '~' : ' ', percent_cached(answer, node));
 
     CLI_EACH (pin, node, "pins") {
-        describe_pin(pin, text);
+        describe_pin(answer, pin, text);
         printf("%spin %s", separator, text);
         separator = "; ";
     }
@@ -158,7 +171,7 @@ static void print_node(const struct cli_value *answer, const struct cli_value *n
         const char *path = cli_value_label(mount, "path");
         const char *follow_state = cli_value_label(mount, "follow_state");
 
-        describe_mount(mount, text);
+        describe_mount(answer, mount, text);
         printf("%s%s shows %s", separator, path[0] != '\0' ? path : "a mount", text);
         if (follow_state[0] != '\0' && strcmp(follow_state, "current") != 0)
             printf(", %s", follow_state);

@@ -133,7 +133,7 @@ struct page {
     struct api api;
     struct node_dashboard *dashboard;
     uint16_t port;
-    char cookie[DASHBOARD_COOKIE_NAME + DASHBOARD_SECRET_TEXT];
+    char cookie[DASHBOARD_COOKIE_NAME + sizeof "-w=" + DASHBOARD_SECRET_TEXT];
     pthread_t thread;
 };
 
@@ -172,7 +172,8 @@ static void open_page(struct page *page)
     }
     assert_int_equal(
         node_dashboard_lend(page->dashboard, &(struct node_visitor){0}, NODE_DASHBOARD_LIFE_S, &link), 0);
-    snprintf(page->cookie, sizeof page->cookie, "%s=%s", page->dashboard->cookie, strchr(link.url, '=') + 1);
+    snprintf(page->cookie, sizeof page->cookie, "%s-w=%s", page->dashboard->cookie,
+             strchr(link.url, '=') + 1);
     assert_int_equal(pthread_create(&page->thread, NULL, run, page), 0);
 }
 

@@ -34,7 +34,7 @@ class Bucket(unittest.TestCase):
             cluster[3].start().wait_cluster()
 
             page.open(link(node, "weights")[0])
-            page.see("Storage node n3 cannot", "#state")
+            page.see("storage node n3 cannot", "#state")
             page.see("s3://bucket/weights", "#state")
 
 

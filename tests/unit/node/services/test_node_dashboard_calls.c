@@ -225,12 +225,13 @@ static void downloads_that_wait_hold_up_nothing_else(void **state)
     struct page page;
     (void)state;
     open_page(&page);
-    for (size_t i = 0; i <= API_BUSY_MAX; i++) {
-        downloads[i] = ask(&page, "/file?volume=v&path=weights");
-        expect_success(downloads[i]); /* it has begun, and bytes will follow */
-    }
+    for (size_t i = 0; i <= API_BUSY_MAX; i++)
+        downloads[i] =
+            ask(&page, "/file?volume=v&path=weights"); /* Its response waits for the first piece. */
     while (atomic_load(&page.api.reads) < API_BUSY_MAX && node_now_ms() < deadline)
         usleep(500);
+    assert_true(atomic_load(&page.api.reads) >= API_BUSY_MAX);
+
     status = ask(&page, "/api/cluster.status");
     expect_success(status);
     close(status);

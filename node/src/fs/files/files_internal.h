@@ -76,10 +76,10 @@ struct node_files {
     struct node_timer *timer;   /* of the fetches */
     uint64_t look_at_ms;        /* when it is set to */
     unsigned round;
-    uint64_t refused_ms;                  /* when the log last had that a read found no space; 0: never … */
+    uint64_t refused_ms;                  /* when the log last had that a read found no space; 0: never */
     uint64_t failed_ms;                   /* when a failed read was last logged … */
     struct replica_content_id failed;     /* … and its content */
-    char refused[FILES_REFUSED_TEXT];     /* … and what it said */
+    char refused[FILES_REFUSED_TEXT];     /* what the log said at refused_ms */
     struct replica_content_id unreadable; /* of the last read that found no space */
     bool is_refusing;                     /* No later fetch of that content has succeeded. */
     struct replica_id contradictions[NODE_FILES_CONTRADICTIONS_MAX];

@@ -3,6 +3,7 @@
 #include "gossip/scope.h"
 #include "replica/number.h"
 #include "services/api/fleet.h"
+#include "services/api/health/health.h"
 #include "services/api/methods.h"
 
 #include <stdlib.h>
@@ -133,7 +134,8 @@ static void pack_problems(struct api_pack *out, struct checkup *checkup)
 
         api_pack_map(out, NULL);
         api_pack_cstr(out, "code", group->first.code);
-        api_pack_cstr(out, "severity", group->first.is_error ? "error" : "warning");
+        api_pack_cstr(out, "severity",
+                      health_severity_name(group->first.is_error ? HEALTH_ERROR : HEALTH_WARNING));
         api_pack_cstr(out, "text", group->first.text);
         api_pack_cstr(out, "remedy", group->first.remedy);
         api_pack_uint(out, "count", group->nodes_n);

@@ -8,11 +8,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define POLL_MS                                                                                              \
-    100 /* The delay doubles up to the next value, because each poll asks all nodes of the pool. */
+/* The delay between polls doubles, because each one asks all nodes of the pool. */
+#define POLL_MS     100
 #define POLL_MS_MAX 1000
-#define REPORT_MS   30000 /* between lists of the nodes that are not ready, during a long wait */
-#define NAMED_MAX   10    /* nodes of each state; --json has all */
+
+#define REPORT_MS 30000 /* between lists of the nodes that are not ready, during a long wait */
+#define NAMED_MAX 10    /* nodes of each state; --json has all */
 
 /* The states of nodes that are not ready, in the order in which they are listed. */
 static const struct {
@@ -79,7 +80,7 @@ static void name_unready_nodes(const struct cli_value *poll)
     }
 }
 
-/* Returns the exit code, or -1 if waiting can still help. Python's wait_for_pool has the same rules. */
+/* Returns the exit code, or -1 if waiting can still help. _wait in remora/pools.py has the same rules. */
 static int judge(const struct cli *cli, struct pool_wait *wait, const struct cli_value *poll)
 {
     const uint64_t now_ms = node_now_ms(), ready = count_nodes(poll, "ready");

@@ -67,8 +67,8 @@ void cli_notes_abandoned(const struct cli_notes *notes, const struct cli_value *
     if (refused[0] != '\0')
         add_note(notes,
                  "%s is not published, because a write to it was refused for lack of space; under a quota, "
-                 "removals in the "
-                 "mount wait until you save it again or remove it, but `remora rm` frees space at once",
+                 "removals in the mount wait until you save it again or remove it, but `remora rm` frees "
+                 "space at once",
                  refused);
     else if (n == 1)
         add_note(notes, "%s is not published, because its writer was killed; save it again or remove it",

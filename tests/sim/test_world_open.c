@@ -2,9 +2,11 @@
 #include "bucket_support.h"
 #include "change_support.h"
 
+#include "gossip/bucket_check.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/open_files.h"
 #include "peer/peer.h"
+#include "replica/contents_reader.h"
 #include "replica/merkle.h"
 #include "sim/open.h"
 #include "sim/purge.h"
@@ -618,6 +620,95 @@ static void an_expired_file_is_read_through_a_smaller_cache(void **state)
     finish(&test.three);
 }
 
+static enum gossip_open_state state_of(const struct test_three *three,
+                                       const struct replica_content_id *content)
+{
+    return gossip_open_files_state(world_peer(three->world, SERVER), &three->volume, content);
+}
+
+static void damage_on_voters(struct test_three *three, const struct replica_content_id *content)
+{
+    for (size_t i = 0; i < VOTERS; i++) {
+        (void)world_disk_damage(three->world, i, WORLD_DAMAGE_FLIP, 0); /* The oracles then expect a loss. */
+        world_disk_damage_content(three->world, i, content);
+    }
+}
+
+/* The voters had the data when they first confirmed the lease. The server then reads more than its cache holds. */
+static void a_holder_keeps_the_last_copy_of_a_file_that_its_voters_have_lost(void **state)
+{
+    const struct world_options options = options_of(11, limit_server);
+    struct replica_contents_reader *program;
+    struct test_bucket test;
+    (void)state;
+    test_three_begin(&test.three, &options);
+    struct world *world = test.three.world;
+    world_disk_set_cache_size(world, SERVER, 4 * REPLICA_CHUNK_SIZE);
+    const struct replica_content_id open = open_replaced(&test.three, "model", 1);
+    expect_readable(&test.three, &open);
+    assert_int_equal(replica_contents_reader_open(world_peer(world, SERVER)->contents, &open, &program), 0);
+    world_run_for(world, COLLECTED_MS);
+    expect_expired(&test.three, SERVER, &open);
+
+    damage_on_voters(&test.three, &open);
+    world_run_for(world, LEASE_RENEW_MS + LEASED_MS);
+    assert_int_equal(copies(&test.three, &open), 0);
+
+    const struct replica_content_id large =
+        test_bucket_publish(&test, WRITER, "large", 8 * REPLICA_CHUNK_SIZE, 1);
+    reload_views(&test.three);
+    assert_int_equal(world_open_read(world, SERVER, &test.three.volume, &large), 0);
+    assert_true(has(&test.three, SERVER, &open));
+
+    world_run_for(world, LEASE_RENEW_MS);
+    assert_int_equal(state_of(&test.three, &open), GOSSIP_OPEN_REFUSED);
+    replica_contents_reader_close(&program);
+    test_three_end(&test.three);
+}
+
+static int drop_grants_of_voter_0(void *context, size_t from, size_t to, enum gossip_module module,
+                                  uint8_t type)
+{
+    return from == 0 && drop_grants(context, from, to, module, type);
+}
+
+/* Voter 0 counts as alive, but no longer answers, as after a failure of its disk. */
+static void a_silent_voter_does_not_prolong_a_confirmation(void **state)
+{
+    struct test_three three;
+    (void)state;
+    const struct replica_content_id open = begin_expiring(&three, 16);
+    world_run_for(three.world, COLLECTED_MS);
+    damage_on_voters(&three, &open);
+    world_network_set_filter(three.world, drop_grants_of_voter_0, NULL);
+    world_run_for(three.world, LEASE_RENEW_MS + 2 * LEASED_MS);
+    assert_int_not_equal(state_of(&three, &open), GOSSIP_OPEN_LEASED);
+    test_three_end(&three);
+}
+
+/* A restarted voter has forgotten that its fetch failed. Until the next one fails, it neither confirms nor refuses. */
+static void restarted_voters_do_not_confirm_lost_data(void **state)
+{
+    struct test_three three;
+    (void)state;
+    const struct replica_content_id open = begin_expiring(&three, 15);
+    world_run_for(three.world, COLLECTED_MS);
+    damage_on_voters(&three, &open);
+    world_run_for(three.world, LEASED_MS);
+
+    for (size_t i = 0; i < NODES; i++)
+        world_node_crash(three.world, i, false);
+    for (size_t i = 0; i < NODES; i++)
+        world_node_boot(three.world, i);
+    for (unsigned second = 0; second < 9 /* A fetch gets ten. */; second++) {
+        world_run_for(three.world, 1000);
+        assert_int_equal(state_of(&three, &open), GOSSIP_OPEN_UNLEASED);
+    }
+    world_run_for(three.world, LEASE_RENEW_MS);
+    assert_int_equal(state_of(&three, &open), GOSSIP_OPEN_REFUSED);
+    test_three_end(&three);
+}
+
 static void configure_bucket(void *context, size_t node, struct gossip_peer_options *options)
 {
     test_bucket_configure(context, node, options);
@@ -642,6 +733,45 @@ static void the_bucket_keeps_an_open_file_until_it_is_closed(void **state)
     assert_in_range(world_bucket_bytes(test.bucket, TEST_BUCKET_DATA), SIZE, 2 * SIZE - 1);
     test_sound(test.three.world);
     test_bucket_end(&test);
+}
+
+static void repair_bucket(struct test_three *three)
+{
+    struct gossip_bucket_check check = {.id = {{1}}, .repairs = true, .path = {"", 0}};
+    const struct gossip_bucket_request bucket = {.kind = GOSSIP_BUCKET_CHECK, .check = &check};
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_BUCKET, .volume = three->volume, .bucket = &bucket};
+
+    for (struct gossip_bucket_check_page page = {.is_last = false}; !page.is_last; check.page++) {
+        struct world_call *call = world_call_request(three->world, 0, &request);
+        struct replica_pack_reader reader;
+        assert_int_equal(world_call_wait(three->world, call), 0);
+        replica_pack_reader_init(&reader, world_call_answer(call)->data, world_call_answer(call)->size);
+        assert_int_equal(gossip_bucket_check_read_page(&reader, &page), 0);
+    }
+}
+
+/* No voter has a copy, so only the catalog tells them of the loss. */
+static void voters_stop_confirming_a_file_that_the_bucket_has_lost(void **state)
+{
+    const struct world_options options = options_of(12, configure_bucket);
+    char path[WORLD_BUCKET_PATH_SIZE];
+    struct test_bucket test;
+    (void)state;
+    test_bucket_begin(&test, &options);
+    const struct replica_content_id open = publish(&test.three, "model", 1);
+    snprintf(path, sizeof path, "%s", world_bucket_object(test.bucket, TEST_BUCKET_DATA, 0)->path);
+    world_open_file(test.three.world, SERVER, &test.three.volume, &open);
+    world_run_for(test.three.world, LEASED_MS);
+    (void)publish(&test.three, "model", 2);
+    world_run_for(test.three.world, 2 * COLLECTED_MS);
+    assert_int_equal(state_of(&test.three, &open), GOSSIP_OPEN_LEASED);
+
+    assert_true(world_bucket_remove(test.bucket, path));
+    repair_bucket(&test.three);
+    world_run_for(test.three.world, 2 * (LEASE_RENEW_MS + LEASED_MS));
+    assert_int_equal(state_of(&test.three, &open), GOSSIP_OPEN_REFUSED);
+    test_three_end(&test.three);
 }
 
 static void a_purge_wipes_an_open_file_from_the_bucket(void **state)
@@ -775,6 +905,10 @@ int main(void)
         cmocka_unit_test(a_voter_repairs_an_expired_open_file),
         cmocka_unit_test(a_new_voter_gives_up_leased_data_that_no_live_voter_has),
         cmocka_unit_test(a_holder_learns_that_its_voters_cannot_get_the_data),
+        cmocka_unit_test(a_holder_keeps_the_last_copy_of_a_file_that_its_voters_have_lost),
+        cmocka_unit_test(a_silent_voter_does_not_prolong_a_confirmation),
+        cmocka_unit_test(restarted_voters_do_not_confirm_lost_data),
+        cmocka_unit_test(voters_stop_confirming_a_file_that_the_bucket_has_lost),
         cmocka_unit_test(lost_files_in_a_changing_lease_do_not_delay_a_new_voter),
         cmocka_unit_test(a_voter_that_skips_its_scan_for_damage_says_so),
     };

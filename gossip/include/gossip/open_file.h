@@ -24,9 +24,9 @@ typedef void gossip_open_files_fn(void *context, gossip_open_file_fn *visit, voi
 typedef bool gossip_open_mounted_fn(void *context, const struct replica_id *view, uint32_t *ret_patience_s);
 
 enum gossip_open_state {
-    GOSSIP_OPEN_UNLEASED, /* No voter has confirmed a lease yet. */
+    GOSSIP_OPEN_UNLEASED, /* No voter has confirmed a lease yet, or the voters are looking for the data. */
     GOSSIP_OPEN_LEASED,
-    GOSSIP_OPEN_REFUSED, /* The voters no longer have the data: it expired before the open, or was purged. */
+    GOSSIP_OPEN_REFUSED, /* The voters lack the data: it expired before the open, or was purged or lost. */
     GOSSIP_OPEN_BROKEN,  /* An operator has broken the lease. */
 };
 

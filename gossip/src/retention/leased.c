@@ -278,25 +278,26 @@ static int grant_file(struct gossip_retention *retention, const struct gossip_pr
                : REPLICA_E_DENIED;
 }
 
-/* A holder takes a grant as permission to evict its copy. That copy may be the only one if the content is known
- * here only from a proposal, which can still be thawed. Such a content stays in the lease, but the holder is
- * told of the grant only once a version, this store or the bucket has it. An expired version does not count if
- * this voter has failed to get its data, for example because the other voters took the file for a purged one.
- * Errors: CORRUPT, IO, NOMEM. */
-static int may_confirm(const struct gossip_retention *retention, const struct leased_file *file,
-                       struct gossip_update *update, bool *ret_may)
+/* Answers for the content at position i of the list, which has joined the lease.
+ *
+ * A grant lets the holder evict its copy. That copy may be the last one, if the voters have lost the data or know it only
+ * from a proposal. A refusal tells the holder that the file may have been purged, so it fetches no more of it. A voter that
+ * is still looking for the data can say neither. Errors: CORRUPT, IO, NOMEM. */
+static int answer_file(const struct gossip_retention *retention, const struct leased_file *file, size_t i,
+                       struct lease_answer *answer, struct gossip_update *update)
 {
-    const bool had_version = file->path != NULL || file->is_ambiguous;
-    const bool is_lacking = file->is_lacking && !REPLICA_MUTANT(LEASE_OF_LOST_DATA);
-    const bool is_kept = (had_version || file->state == LEASED_SETTLED) && !is_lacking;
+    const uint8_t bit = (uint8_t)(1 << i % 8);
+    bool has_data;
 
-    *ret_may = is_kept || replica_contents_origin_is(&file->content) ||
-               replica_contents_state(retention->contents, &file->content) >= REPLICA_CONTENTS_FILLED;
-    if (*ret_may)
-        return 0;
+    const int rv = retention_leased_files_has_data(retention, file, update, &has_data);
+    if (rv != 0)
+        return rv;
 
-    update->reads++;
-    return replica_map_refers(retention->map, &file->volume, &file->content, ret_may);
+    if (has_data || REPLICA_MUTANT(LEASE_OF_LOST_DATA))
+        answer->granted[i / 8] |= bit;
+    else if (!file->is_lacking && !REPLICA_MUTANT(LEASE_REFUSED_EARLY))
+        answer->pending[i / 8] |= bit;
+    return 0;
 }
 
 /* The former files are released last, because their lease may be all that still references them. */
@@ -310,11 +311,9 @@ static int replace_files(struct gossip_retention *retention, const struct gossip
     lease->n = 0;
     lease->yields = list->yields; /* A voter of 0.5 hands every lease over as a firm one. */
     for (size_t i = 0; rv == 0 && i < list->n; i++) {
-        bool is_confirmed = false;
         rv = grant_file(retention, from, lease, &list->contents[i], update);
         if (rv == 0)
-            rv = may_confirm(retention, lease->files[lease->n - 1], update, &is_confirmed);
-        answer->granted[i / 8] |= (uint8_t)(is_confirmed << i % 8);
+            rv = answer_file(retention, lease->files[lease->n - 1], i, answer, update);
         rv = rv == REPLICA_E_DENIED || rv == REPLICA_E_NOSPACE ? 0 : rv;
     }
     lease->term_ms = list->term_ms;

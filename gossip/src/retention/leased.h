@@ -65,6 +65,7 @@ struct lease_answer {
     uint64_t id, version;
     uint8_t granted[LEASE_FILES_MAX / 8]; /* a bit for each content of the list */
     bool is_broken;
+    uint8_t pending[LEASE_FILES_MAX / 8]; /* likewise: the voter is still looking for the data */
 };
 
 struct lease_owner {
@@ -163,12 +164,14 @@ struct leased_file {
     struct replica_content_id content;
     uint32_t leases_n, firm_n; /* all that list it, and those that do not yield */
     enum leased_state state;
-    bool is_expired; /* No version referenced it when it was last examined. */
-    bool is_lacking; /* Its last fetch has failed. That stays true while the next one runs. */
-    bool is_purged;  /* It is about to leave its leases. */
-    bool is_yielded; /* Likewise, for lack of space. */
+    bool is_expired;   /* No version referenced it when it was last examined. */
+    bool is_lacking;   /* Its last fetch has failed. That stays true while the next one runs. */
+    bool is_in_bucket; /* When it was last examined, this store lacked the data, and left it to the bucket. */
+    bool is_purged;    /* It is about to leave its leases. */
+    bool is_yielded;   /* Likewise, for lack of space. */
     bool is_ambiguous;
     char *path;                    /* as in lease_path; NULL: no version with a path has expired yet */
+    uint64_t examined_ms;          /* by retention_leased.clock_ms */
     uint64_t present, progress_ms; /* FETCHING: the bytes that are here, and when that last changed */
 };
 
@@ -247,6 +250,9 @@ int retention_leased_files_take(struct gossip_retention *retention, const struct
                                 const struct replica_content_id *content, struct leased_file **ret_file);
 void retention_leased_files_release(struct gossip_retention *retention, struct leased_file *file,
                                     struct gossip_update *update);
+/* Whether this voter or the bucket has the file's data, so that a holder may evict its copy. Errors: CORRUPT, IO, NOMEM. */
+int retention_leased_files_has_data(const struct gossip_retention *retention, const struct leased_file *file,
+                                    struct gossip_update *update, bool *ret_has);
 /* Errors: CORRUPT, IO, NOMEM. */
 int retention_leased_files_load_paths(struct gossip_retention *retention);
 /* A version that had the content at that path has expired. */
@@ -256,7 +262,7 @@ void retention_leased_files_note_path(struct gossip_retention *retention, struct
 int retention_leased_files_tend(struct gossip_retention *retention, uint64_t now_ms,
                                 struct gossip_update *update);
 /* The bytes of a volume's leased files that may still have to be fetched. A file whose fetch has failed does not count
- * again, because each renewal repeats that fetch. */
+ * again, nor does one that is left to the bucket, because renewals keep such files in the queues. */
 uint64_t retention_leased_files_lacking(const struct gossip_retention *retention,
                                         const struct replica_id *volume);
 /* Sets file->is_purged. Errors: CORRUPT, IO, NOMEM. */

@@ -3,9 +3,9 @@
  *
  *   UNEXAMINED ──▶ MISSING ──▶ FETCHING ──▶ SETTLED
  *       ▲ └───────────────────────────────────▲ │
- *       └───────────────────────────────────────┘ a version expires, or a lease is renewed after a failed fetch
+ *       └───────────────────────────────────────┘ a version expires, or a lease is renewed on data that the store lacks
  *
- * A voter lacks the data if the file had been replaced before that voter joined. */
+ * A voter lacks the data if the file had been replaced before that voter joined, or if its copy was damaged. */
 #include "retention/retention.h"
 
 #include "replica/mutant.h"
@@ -61,6 +61,24 @@ static void move_file(struct retention_leased *leased, struct leased_file *file,
     file->state = state;
 }
 
+static bool needs_no_fetch(const struct gossip_retention *retention, const struct leased_file *file)
+{
+    return replica_contents_origin_is(&file->content) ||
+           replica_contents_state(retention->contents, &file->content) >= REPLICA_CONTENTS_FILLED;
+}
+
+/* Whether a renewal makes the voter look for the data again. The bucket can lose data too, but a search of its catalog
+ * is too slow to repeat for each holder of a file. */
+static bool is_examination_due(const struct gossip_retention *retention, const struct leased_file *file)
+{
+    if (file->state != LEASED_SETTLED || needs_no_fetch(retention, file))
+        return false;
+    if (!file->is_in_bucket)
+        return true;
+    return retention->leased.clock_ms >= file->examined_ms + LEASE_RENEW_MS / 2 &&
+           !REPLICA_MUTANT(LEASE_OF_LOST_OBJECT);
+}
+
 int retention_leased_files_take(struct gossip_retention *retention, const struct replica_id *volume,
                                 const struct replica_content_id *content, struct leased_file **ret_file)
 {
@@ -78,7 +96,7 @@ int retention_leased_files_take(struct gossip_retention *retention, const struct
         file->volume = *volume;
         file->content = *content;
     }
-    if (file->leases_n++ == 0 || (file->is_lacking && file->state == LEASED_SETTLED))
+    if (file->leases_n++ == 0 || is_examination_due(retention, file))
         move_file(leased, file, LEASED_UNEXAMINED);
     *ret_file = file;
     return 0;
@@ -191,21 +209,34 @@ int retention_leased_files_judge(const struct gossip_retention *retention, const
 
 /* Data */
 
-/* With a bucket, the voters' backlogs see to the data of all versions. */
-static int must_fetch(const struct gossip_retention *retention, const struct leased_file *file,
-                      bool *ret_must)
+int retention_leased_files_has_data(const struct gossip_retention *retention, const struct leased_file *file,
+                                    struct gossip_update *update, bool *ret_has)
 {
-    bool is_in_bucket = !file->is_expired;
+    *ret_has = file->is_in_bucket || needs_no_fetch(retention, file);
+    if (*ret_has || retention_kept_with_bucket(retention, &file->volume) == NULL)
+        return 0;
+
+    /* A new file has not been examined yet, but the data of a version is left to the bucket in any case. */
+    update->reads++;
+    return replica_map_refers(retention->map, &file->volume, &file->content, ret_has);
+}
+
+/* Sets file->is_in_bucket. With a bucket, the voters' backlogs see to the data of all versions. */
+static int must_fetch(const struct gossip_retention *retention, struct leased_file *file, bool *ret_must)
+{
     int rv = 0;
+
+    file->is_in_bucket = false;
     *ret_must = gossip_control_has_seat(retention->control, &file->volume, &retention->self) &&
-                replica_contents_state(retention->contents, &file->content) < REPLICA_CONTENTS_FILLED &&
-                !replica_contents_origin_is(&file->content) && !file->is_purged &&
-                !REPLICA_MUTANT(LEASE_WITHOUT_DATA);
+                !needs_no_fetch(retention, file) && !file->is_purged && !REPLICA_MUTANT(LEASE_WITHOUT_DATA);
     if (!*ret_must || retention_kept_with_bucket(retention, &file->volume) == NULL)
         return 0;
+
     if (file->is_expired)
-        rv = retention_kept_is_in_bucket(retention, &file->volume, &file->content, &is_in_bucket);
-    *ret_must = !is_in_bucket;
+        rv = retention_kept_is_in_bucket(retention, &file->volume, &file->content, &file->is_in_bucket);
+    else
+        file->is_in_bucket = true;
+    *ret_must = !file->is_in_bucket;
     return rv;
 }
 
@@ -228,6 +259,7 @@ static int examine_leased(struct gossip_retention *retention, struct leased_file
     int rv = replica_map_refers(retention->map, &file->volume, &file->content, &refers);
     update->reads += 4;
     file->is_expired = !refers;
+    file->examined_ms = retention->leased.clock_ms;
     if (rv == 0)
         rv = must_fetch(retention, file, &is_missing);
     file->is_lacking = file->is_lacking && is_missing;
@@ -315,7 +347,7 @@ uint64_t retention_leased_files_lacking(const struct gossip_retention *retention
     uint64_t bytes = 0;
     for (enum leased_state state = LEASED_UNEXAMINED; state < LEASED_STATES; state++)
         REPLICA_LIST_EACH (struct leased_file, file, &retention->leased.queues[state], link)
-            if (replica_id_equal(&file->volume, volume) && !file->is_lacking)
+            if (replica_id_equal(&file->volume, volume) && !file->is_lacking && !file->is_in_bucket)
                 bytes += 1 + file->content.length - (state == LEASED_FETCHING ? file->present : 0);
     return bytes;
 }

@@ -2,6 +2,8 @@
 
 #include "replica/merkle.h"
 
+#include <string.h>
+
 void leased_wire_list(struct replica_codec *c, struct lease_list *list)
 {
     replica_codec_begin(c);
@@ -27,6 +29,10 @@ void leased_wire_answer(struct replica_codec *c, struct lease_answer *answer)
     replica_codec_uint(c, &answer->version, UINT64_MAX);
     replica_codec_bytes(c, answer->granted, sizeof answer->granted);
     replica_codec_bool(c, &answer->is_broken);
+    if (replica_codec_is_decoding(c))
+        memset(answer->pending, 0, sizeof answer->pending);
+    if (replica_codec_has_more(c, true))
+        replica_codec_bytes(c, answer->pending, sizeof answer->pending);
     replica_codec_end(c);
 }
 

@@ -243,17 +243,18 @@ static int send_lease(struct gossip_retention *retention, struct opened_lease *l
     return gossip_rpc_start(retention->rpc, &lease->call);
 }
 
-static bool is_granted(const struct lease_answer *answer, size_t i)
+static bool has_bit(const uint8_t bits[LEASE_FILES_MAX / 8], size_t i)
 {
-    return (answer->granted[i / 8] >> i % 8 & 1) != 0;
+    return (bits[i / 8] >> i % 8 & 1) != 0;
 }
 
 static bool has_granted_all(const struct opened_lease *lease, const struct gossip_rpc_target *voter)
 {
     if (voter == NULL || voter->answer == NULL)
         return false;
+    const struct lease_answer *answer = voter->answer;
     for (size_t i = 0; i < lease->n; i++)
-        if (!is_granted(voter->answer, i))
+        if (!has_bit(answer->granted, i))
             return false;
     return true;
 }
@@ -264,6 +265,33 @@ static bool is_complete(const struct opened_lease *lease)
         if (!has_granted_all(lease, &lease->call.targets[i]))
             return false;
     return true;
+}
+
+/* What the answers so far say of the file at position i. The most favourable one counts. */
+static enum gossip_open_state judge_file(const struct opened_lease *lease, size_t i)
+{
+    bool is_answered = false, is_pending = false;
+
+    for (size_t k = 0; k < lease->call.n; k++) {
+        const struct lease_answer *answer = lease->call.targets[k].answer;
+        if (answer == NULL)
+            continue;
+        if (has_bit(answer->granted, i))
+            return GOSSIP_OPEN_LEASED;
+        is_answered = true;
+        is_pending = is_pending || has_bit(answer->pending, i);
+    }
+
+    /* Another voter may yet grant the file, and a node that is cut off has learned nothing. */
+    if (lease->call.awaited_n > 0 || !is_answered)
+        return lease->files[i]->state;
+    return is_pending ? GOSSIP_OPEN_UNLEASED : GOSSIP_OPEN_REFUSED;
+}
+
+static void review_files(struct opened_lease *lease)
+{
+    for (size_t i = 0; i < lease->n; i++)
+        lease->files[i]->state = judge_file(lease, i);
 }
 
 static void free_lease(struct gossip_open_files *opened, struct opened_lease *lease)
@@ -287,6 +315,8 @@ static int tend_lease(struct gossip_retention *retention, struct opened_lease *l
     }
     if (is_complete(lease))
         lease->retry_ms = RETRY_MS / 2;
+    else if (!REPLICA_MUTANT(LEASE_AWAITS_SILENT_VOTER))
+        review_files(lease); /* The call may have ended by a voter's silence, and not by its answer. */
     return now_ms >= lease->sent_ms + (is_complete(lease) ? LEASE_RENEW_MS : lease->retry_ms) &&
                    !REPLICA_MUTANT(LEASE_WITHOUT_RENEWAL)
                ? send_lease(retention, lease)
@@ -369,17 +399,6 @@ static int give_up_lease(struct gossip_retention *retention, struct opened_lease
     }
     lease->is_broken = lease->is_changed = true;
     return send_lease(retention, lease);
-}
-
-static void review_files(struct opened_lease *lease)
-{
-    for (size_t i = 0; i < lease->n; i++) {
-        bool is_leased = false;
-        for (size_t k = 0; k < lease->call.n && !is_leased; k++)
-            is_leased = lease->call.targets[k].answer != NULL && is_granted(lease->call.targets[k].answer, i);
-        if (is_leased || lease->call.awaited_n == 0)
-            lease->files[i]->state = is_leased ? GOSSIP_OPEN_LEASED : GOSSIP_OPEN_REFUSED;
-    }
 }
 
 /* A voter also says this unasked, so it counts for any version, and after the call has ended. */

@@ -295,7 +295,10 @@
     X(LEASE_OF_FOREIGN_DATA, "a scoped node cannot lease data that its volume does not reference")           \
     X(LEASE_WITHOUT_DATA, "a voter fetches the leased data that it lacks")                                   \
     X(LEASED_DATA_GIVEN_UP_ALONE, "a new voter that is cut off does not give up leased data")                \
-    X(LEASE_OF_LOST_DATA, "a voter stops confirming a lease whose data it cannot get")                       \
+    X(LEASE_OF_LOST_DATA, "a voter confirms a lease only while it or the bucket has the data")               \
+    X(LEASE_OF_LOST_OBJECT, "a voter notices that the bucket has lost an expired open file")                 \
+    X(LEASE_REFUSED_EARLY, "a voter refuses no lease while it is looking for the data")                      \
+    X(LEASE_AWAITS_SILENT_VOTER, "the confirmation of a voter that has fallen silent ends")                  \
     X(MOUNT_LEASES_OUTLAST_RELOAD, "a reload ends the leases on the replaced files of a mount")              \
     X(MOUNT_LEASES_NEVER_YIELD, "a full voter gives up the expired files that a mount shows")                \
     X(LEASES_NOT_HANDED_OVER, "a new voter copies the leases on open files")                                 \

@@ -335,7 +335,12 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_LEASED_DATA_GIVEN_UP_ALONE] =
         "test_world_open/a_new_voter_that_was_cut_off_still_fetches_leased_data",
     [REPLICA_MUTANT_LEASE_OF_LOST_DATA] =
-        "test_world_open/a_holder_learns_that_its_voters_cannot_get_the_data",
+        "test_world_open/a_holder_keeps_the_last_copy_of_a_file_that_its_voters_have_lost",
+    [REPLICA_MUTANT_LEASE_OF_LOST_OBJECT] =
+        "test_world_open/voters_stop_confirming_a_file_that_the_bucket_has_lost",
+    [REPLICA_MUTANT_LEASE_REFUSED_EARLY] = "test_world_open/restarted_voters_do_not_confirm_lost_data",
+    [REPLICA_MUTANT_LEASE_AWAITS_SILENT_VOTER] =
+        "test_world_open/a_silent_voter_does_not_prolong_a_confirmation",
     [REPLICA_MUTANT_MOUNT_LEASES_OUTLAST_RELOAD] =
         "test_world_mounted/a_mount_keeps_what_it_shows_and_nothing_else_until_it_reloads",
     [REPLICA_MUTANT_MOUNT_LEASES_NEVER_YIELD] =

@@ -18,16 +18,12 @@ struct world;
     X(DOT_DIED_UNSEEN, 8, "a commit was given up or decided again after its only dot was lost")              \
     X(CATALOG_SPLIT, 1, "a recovery minted a catalog commit in two parts")                                   \
     X(PUT_ROTTED, 1, "a put was reverted because its data was damaged on the writer's disk")                 \
-    X(MAP_DAMAGED, 1, "a check could not read a damaged map")                                                \
-    X(HISTORY_OF_LATER_VOTER, 1, "a voter that joined later lacked an acknowledged put")                     \
     X(ANNOUNCED_THEN_DROPPED, 1, "a node announced data that the same step evicted or found damaged")        \
     X(ANNOUNCED_SPAN, 1, "a node announced chunks of a span that an heir had discarded")                     \
-    X(ORPHAN, 1, "a delta stayed uncommitted because its coordinator and its data were lost")                \
     X(DRAFT_ON_FAILED_DISK, 1, "a failed disk lost a synced draft")                                          \
     X(GROUP_FORGOTTEN, 1, "a member left a minted group commit whose verdict was forgotten")                 \
     X(GROUP_UNREAD, 1, "the op list of a group commit or of a part could not be compared")                   \
     X(FAILED_CHANGE_FROM_BACKUP, 1, "an older copy of a disk committed a change that had failed")            \
-    X(RELOAD_FAILED, 1, "a view was not compared, because its store had failed during its reload")           \
     X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
     X(BUCKET_UNMOVABLE, 2, "a false upload could not be collected")                                          \
     X(BUCKET_NEVER_OWNED, 1, "the erasure of a volume that never won its prefix stayed pending")             \

@@ -60,10 +60,8 @@ static void look_in_volume(struct world *world, size_t node, size_t volume, stru
     const struct replica_volume *replica = oracle_replica(world, node, volume);
     const struct replica_volume_state *state = replica_volume_state(replica);
     struct replica_path path = {edit_target(find->put), strlen(edit_target(find->put))};
-    if (oracle_excuse(world, WORLD_EXCUSE_MAP_DAMAGED,
-                      replica_map_history(replica_volume_map(replica), path, look_at_version, find) ==
-                          REPLICA_E_CORRUPT))
-        find->found = true; /* nobody has come upon that damage yet */
+    if (replica_map_history(replica_volume_map(replica), path, look_at_version, find) == REPLICA_E_CORRUPT)
+        world_fail(world, "node %zu cannot read the history of %s", node, path.text);
     const size_t first = *find->delta > DELTAS_BACK ? *find->delta - DELTAS_BACK : 0;
     for (size_t i = 0; i < watched->deltas_n && !find->found && (state->swept_seq > 0 || state->base_seq > 0);
          i++) {
@@ -115,12 +113,33 @@ static void check_due(struct world *world, size_t node, size_t volume)
         look_in_volume(world, node, put->volume, &find);
         if (put->oracle.may_be_aside)
             look_aside(world, node, put->volume, &find);
-        /* A later voter may have begun with an image, without history. */
-        if (!find.found && !oracle_excuse(world, WORLD_EXCUSE_HISTORY_OF_LATER_VOTER,
-                                          world->oracle->volumes[volume].minting > 1))
+        if (!find.found)
             world_fail(world, "node %zu: edit %llu of %s was acknowledged by a commit, and is nowhere", node,
                        (unsigned long long)put->token, edit_target(put));
     }
+}
+
+static int skip_version(void *context, const struct replica_version *version)
+{
+    (void)context;
+    (void)version;
+    return 0;
+}
+
+/* Damage to an old version stays unnoticed until somebody reads the history. The node then rebuilds its map. */
+static bool rebuild_damaged_history(struct world *world, size_t node)
+{
+    for (size_t i = 0; i < world->oracle->due_n; i++) {
+        const struct world_call *put = world->oracle->due[i];
+        const struct replica_path path = {edit_target(put), strlen(edit_target(put))};
+        const struct replica_volume *replica =
+            put->volume == SIZE_MAX ? NULL : oracle_replica(world, node, put->volume);
+
+        if (replica != NULL &&
+            replica_map_history(replica_volume_map(replica), path, skip_version, NULL) == REPLICA_E_CORRUPT)
+            return life_ends_damaged(world, node, REPLICA_E_CORRUPT);
+    }
+    return false;
 }
 
 static void check_acknowledged(struct world *world, size_t node)
@@ -306,16 +325,34 @@ static void check_node(struct world *world, size_t node)
     }
 }
 
+/* Returns whether a map was rebuilt. */
+static bool rebuild_unreadable_maps(struct world *world)
+{
+    bool has_rebuilt = rest_counts_all(world) && repeat_rebuild_maps(world);
+
+    for (size_t node = 0; node < world->options.nodes && world->has_damaged_map; node++)
+        if (rest_counts(world, node) && rebuild_damaged_history(world, node))
+            has_rebuilt = true;
+    return has_rebuilt;
+}
+
 bool world_converge(struct world *world, uint64_t ms)
 {
     size_t last = WORLD_NODE_NONE;
     uint64_t rested_ms;
     rest_reach(world, ms);
+    for (size_t volume = 0; volume < world->oracle->volumes_n && rest_counts_all(world); volume++)
+        if (rest_has_orphan(world, volume))
+            (void)repeat_replace_lost_voters(world, volume);
     rested_ms = world_now(world);
     if (rest_counts_all(world))
         oracle_group_end(world);
     if (world_now(world) > rested_ms) /* A voter may have finished a commit meanwhile. */
         rest_reach(world, ms);
+    while (!world->failed && rebuild_unreadable_maps(world))
+        rest_reach(world, ms);
+    if (rest_counts_all(world))
+        repeat_reads(world);
     for (size_t i = 0; i < world->options.nodes && !world->failed; i++) {
         if (!rest_counts(world, i))
             continue;
@@ -330,7 +367,7 @@ bool world_converge(struct world *world, uint64_t ms)
     oracle_shared_end(world);
     if (!world->failed && last != WORLD_NODE_NONE)
         check_winners(world, last); /* all others have the same state, as their hashes say */
-    for (size_t i = 0; i < world->options.nodes && rest_counts_all(world); i++)
-        oracle_purge_end(world, i);
+    if (rest_counts_all(world))
+        oracle_purge_end(world, ms);
     return !world->failed;
 }

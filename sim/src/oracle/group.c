@@ -367,7 +367,6 @@ void oracle_group_succeeded(struct world *world, const struct world_call *call, 
 
 struct search {
     const struct world *world;
-    const struct replica_volume *volume;
     bool found;
 };
 
@@ -377,18 +376,11 @@ static bool has_short_lease(const struct world *world)
     return world_node_is_up(world, 0) && world->nodes[0].peer->quorum.options.lease_ms < GOSSIP_LEASE_MS;
 }
 
-static bool is_orphan(const struct search *search, const struct replica_id *commit)
-{
-    const struct delta_seen *delta = ledger_commit(search->world->oracle, commit);
-    return delta != NULL && rest_is_orphan(search->world, delta->volume,
-                                           &replica_volume_state(search->volume)->committed, &delta->dot);
-}
-
 static int look_at_proposal(void *context, const uint8_t *record, size_t n)
 {
     struct search *search = context;
     struct replica_delta delta;
-    search->found = replica_delta_decode(record, n, &delta) == 0 && !is_orphan(search, &delta.commit) &&
+    search->found = replica_delta_decode(record, n, &delta) == 0 &&
                     (has_short_lease(search->world) ||
                      hash_table_get(&search->world->oracle->groups->ids, &delta.commit) != NULL);
     return search->found;
@@ -438,7 +430,6 @@ static const char *find_remains(const struct world *world, size_t node)
         const struct replica_volume *volume = oracle_replica(world, node, v);
         if (volume == NULL || oracle_is_deleted(world, node, &world->oracle->volumes[v].id))
             continue;
-        search.volume = volume;
         (void)replica_volume_proposal_each(volume, look_at_proposal, &search);
         if (search.found || has_stray_need(world, node, v))
             return search.found ? "a proposal" : "a need record";

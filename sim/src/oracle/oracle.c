@@ -59,6 +59,7 @@ void oracle_destroy(struct oracle **ref)
     free(oracle->acknowledged);
     free(oracle->committing);
     free(oracle->due);
+    free(oracle->reads);
     free(oracle->controls);
     free(oracle);
     *ref = NULL;

@@ -133,7 +133,10 @@ static void check_path(struct sight *sight, struct replica_path path)
     if (rv == REPLICA_E_UNAVAILABLE &&
         !gossip_partial_has_names(world_peer(sight->world, sight->node), sight->view))
         oracle_mark(sight->world, WORLD_MARK_SLICE_MISSING);
-    else if (!is_right && !oracle_excuse(sight->world, WORLD_EXCUSE_MAP_DAMAGED, rv == REPLICA_E_CORRUPT))
+    else if (rv == REPLICA_E_CORRUPT)
+        repeat_postpone_damaged_read(
+            sight->world, (struct postponed_read){.node = sight->node, .view = sight->options->id});
+    else if (!is_right)
         world_fail(sight->world, "node %zu shows /%.*s differently than its snapshot has it (code %d)",
                    sight->node, (int)path.size, path.text, rv);
     else if (replica_view_is_partial(sight->options))
@@ -206,9 +209,12 @@ void world_partial_check(struct world *world, size_t node, const struct replica_
         return;
     }
     if (info == NULL || info->dirty > 0 || info->generation > 1 || world->oracle->history_lost ||
-        oracle_is_deleted(world, node, &info->options.volume) ||
-        oracle_excuse(world, WORLD_EXCUSE_RELOAD_FAILED, is_refused_after_reload(world, node, sight.view)))
+        oracle_is_deleted(world, node, &info->options.volume))
         return;
+    if (is_refused_after_reload(world, node, sight.view)) {
+        repeat_postpone_read(world, (struct postponed_read){.node = node, .view = *view});
+        return;
+    }
     if (gossip_peer_behind(world_peer(world, node), &info->options.volume) > 0)
         return; /* The shell serves no reads until the replay after a restart has ended. */
     sight.options = &info->options;

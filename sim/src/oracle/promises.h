@@ -17,6 +17,7 @@
  *   control.c    Raft's safety, one configuration per epoch, one cluster
  *   rest.c       once all faults are over, everybody comes to rest, and stays so
  *   end.c        what must hold then: everybody agrees, and nothing that was acknowledged is lost
+ *   repeat.c     checks that a fault has prevented, and that are repeated after it
  *   marks.c      interesting states that were reached
  *   excuses.c    what was accepted because of a fault */
 #ifndef SIM_SRC_ORACLE_PROMISES_H
@@ -135,6 +136,13 @@ struct purge_watched {
     struct replica_id digest; /* of the survey */
 };
 
+/* A comparison that damage or a failed store has prevented. */
+struct postponed_read {
+    size_t node;
+    const struct delta_seen *delta; /* to look for in the node's map; NULL: the view is compared instead */
+    struct replica_id view;
+};
+
 struct oracle {
     struct purge_watched purge;
     struct hash_table absentees; /* store → 1: it counted as offline at the barrier of a purge */
@@ -166,6 +174,9 @@ struct oracle {
     uint64_t decided_index;           /* the highest */
     struct hash_table configurations; /* (volume, epoch, phase) → hash of the voters */
     struct oracle_groups *groups;
+    struct postponed_read *reads;
+    size_t reads_n, reads_capacity;
+    bool is_repeating; /* those reads, so none can be postponed again */
     uint64_t marks[WORLD_MARKS];
     uint64_t excuses[WORLD_EXCUSES];
 };
@@ -215,6 +226,8 @@ void oracle_replica_sent(struct world *world, size_t node, const struct gossip_s
 
 /* snapshot.c: a node has applied more; before: what it had. */
 void snapshot_applied(struct world *world, size_t node, size_t volume, const struct replica_vector *before);
+/* Looks for a delta in the node's newest state. */
+void snapshot_check_delta(struct world *world, size_t node, const struct delta_seen *delta);
 /* A view shows that place, which stands for that vector. */
 void snapshot_shown(struct world *world, size_t node, size_t volume, uint64_t apply_seq,
                     const struct replica_vector *vector);
@@ -320,11 +333,25 @@ bool rest_counts(const struct world *world, size_t node);
 bool rest_counts_all(const struct world *world);
 /* Whether a stored delta has to stay uncommitted until its coordinator is replaced. That voter has lost its disk after minting, and
  * the only other one with the data has ended the proposal's lease before it heard of the dot. */
-bool rest_is_orphan(const struct world *world, size_t volume, const struct replica_vector *committed,
-                    const struct replica_dot *dot);
+bool rest_has_orphan(const struct world *world, size_t volume);
 /* Ends all faults of those who count, and runs until nothing is under way among them. ms: for each wait. What
  * does not come to rest is the world's failure. */
 void rest_reach(struct world *world, uint64_t ms);
+
+/* repeat.c */
+void repeat_postpone_read(struct world *world, struct postponed_read read);
+/* The same after REPLICA_E_CORRUPT. It fails the world unless the node's store is really damaged. */
+void repeat_postpone_damaged_read(struct world *world, struct postponed_read read);
+/* Rebuilds the damaged maps of nodes with postponed reads. Returns whether there were any. */
+bool repeat_rebuild_maps(struct world *world);
+/* Call it when all nodes are at rest, and those maps are rebuilt. */
+void repeat_reads(struct world *world);
+/* Whether no node has that store any more. */
+bool repeat_is_store_lost(const struct world *world, const struct replica_id *store);
+/* Whether the registry of any node names such a store as a voter. */
+bool repeat_has_lost_voter(const struct world *world, size_t volume);
+/* Once all faults are over: runs until those voters are replaced and all nodes are at rest. Returns whether there were any. */
+bool repeat_replace_lost_voters(struct world *world, size_t volume);
 
 /* marks.c */
 void oracle_mark(struct world *world, enum world_mark mark);

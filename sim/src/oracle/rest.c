@@ -90,20 +90,36 @@ static int note_missing_data(void *context, const struct replica_op *op)
     return 0;
 }
 
-bool rest_is_orphan(const struct world *world, size_t volume, const struct replica_vector *committed,
-                    const struct replica_dot *dot)
+static bool is_orphan(const struct world *world, size_t volume, const struct replica_vector *committed,
+                      const struct replica_dot *dot)
 {
-    if (replica_vector_covers_dot(committed, dot))
+    if (replica_vector_covers_dot(committed, dot) || !repeat_is_store_lost(world, &dot->actor.store) ||
+        !gossip_configuration_is_voter(&world->oracle->volumes[volume].newest, &dot->actor.store))
         return false;
+
     const struct replica_dot first = {dot->actor, replica_vector_get(committed, &dot->actor) + 1};
     const struct delta_seen *delta = ledger_find(world->oracle, volume, &first);
     struct orphan orphan = {.world = world};
-    for (size_t i = 0; i < world->options.nodes; i++)
-        if (replica_id_equal(&world->nodes[i].disk.store, &dot->actor.store))
-            return false;
     if (delta != NULL)
         ledger_each_op(delta, note_missing_data, &orphan);
-    return oracle_excuse(world, WORLD_EXCUSE_ORPHAN, orphan.lacks_data);
+    return orphan.lacks_data;
+}
+
+bool rest_has_orphan(const struct world *world, size_t volume)
+{
+    for (size_t node = 0; node < world->options.nodes; node++) {
+        const struct replica_volume *replica = oracle_replica(world, node, volume);
+        if (replica == NULL || oracle_is_deleted(world, node, &world->oracle->volumes[volume].id))
+            continue;
+
+        const struct replica_volume_state *state = replica_volume_state(replica);
+        for (size_t i = 0; i < state->stored.n; i++) {
+            const struct replica_dot last = {state->stored.entries[i].actor, state->stored.entries[i].seq};
+            if (is_orphan(world, volume, &state->committed, &last))
+                return true;
+        }
+    }
+    return false;
 }
 
 static bool has_committed_all(const struct world *world, size_t volume,
@@ -114,7 +130,7 @@ static bool has_committed_all(const struct world *world, size_t volume,
     for (size_t i = 0; i < state->stored.n; i++) {
         const struct replica_dot last = {state->stored.entries[i].actor, state->stored.entries[i].seq};
         if (!replica_vector_covers_dot(&state->committed, &last) &&
-            !rest_is_orphan(world, volume, &state->committed, &last))
+            !is_orphan(world, volume, &state->committed, &last))
             return false;
     }
     return state->committed.since >= state->stored.since;

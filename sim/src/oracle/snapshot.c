@@ -60,7 +60,9 @@ static int look_at_op(void *context, const struct replica_op *op)
         return 0;
     replica_version_init(&version);
     rv = replica_map_get(look->map, &name, look->apply_seq, &version);
-    if (oracle_excuse(look->world, WORLD_EXCUSE_MAP_DAMAGED, rv == REPLICA_E_CORRUPT)) {
+    if (rv == REPLICA_E_CORRUPT) {
+        repeat_postpone_damaged_read(look->world,
+                                     (struct postponed_read){.node = look->node, .delta = look->delta});
         replica_version_close(&version);
         return 1;
     }
@@ -92,16 +94,35 @@ static void look_at_delta(struct look *look, const struct replica_vector *vector
     ledger_each_op(look->delta, look_at_op, look);
 }
 
+static struct look look_at_newest(struct world *world, size_t node, const struct replica_volume *replica)
+{
+    const struct replica_volume_state *state = replica_volume_state(replica);
+    return (struct look){.world = world,
+                         .node = node,
+                         .map = replica_volume_map(replica),
+                         .apply_seq = state->applied_seq,
+                         .floor = state->swept_floor,
+                         .is_lean = state->is_lean};
+}
+
+void snapshot_check_delta(struct world *world, size_t node, const struct delta_seen *delta)
+{
+    /* The node may have lost its disk since, or the volume may have been deleted. */
+    const struct replica_volume *replica = oracle_replica(world, node, delta->volume);
+    if (replica == NULL || delta->lost ||
+        oracle_is_deleted(world, node, &world->oracle->volumes[delta->volume].id))
+        return;
+
+    struct look look = look_at_newest(world, node, replica);
+    look.delta = delta;
+    look_at_delta(&look, &replica_volume_state(replica)->applied);
+}
+
 void snapshot_applied(struct world *world, size_t node, size_t volume, const struct replica_vector *before)
 {
     const struct replica_volume *replica = oracle_replica(world, node, volume);
     const struct replica_volume_state *state = replica_volume_state(replica);
-    struct look look = {.world = world,
-                        .node = node,
-                        .map = replica_volume_map(replica),
-                        .apply_seq = state->applied_seq,
-                        .floor = state->swept_floor,
-                        .is_lean = state->is_lean};
+    struct look look = look_at_newest(world, node, replica);
     check_state(world, node, volume, true);
     if (!state->is_lean) {
         check_state(world, node, volume, false);

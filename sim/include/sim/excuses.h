@@ -13,7 +13,6 @@ struct world;
 /* X(symbol, its limit in percent of the seeds, what was accepted) */
 #define WORLD_EXCUSE_TABLE(X)                                                                                \
     X(HELD_TWICE, 1, "a voter held the second dot of a commit whose data was damaged")                       \
-    X(HELD_BEFORE_REPLAY, 1, "a restarted voter held a delta whose location it had yet to replay")           \
     X(HELD_ON_DAMAGED_DISK, 1, "a voter with a damaged disk held a delta without its data or op list")       \
     X(DOT_DIED_UNSEEN, 8, "a commit was given up or decided again after its only dot was lost")              \
     X(CATALOG_SPLIT, 1, "a recovery minted a catalog commit in two parts")                                   \

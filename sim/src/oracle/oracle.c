@@ -44,6 +44,8 @@ void oracle_destroy(struct oracle **ref)
     gossip_survey_destroy(&oracle->purge.survey);
     for (size_t i = 0; i < oracle->volumes_n; i++) {
         oracle_bucket_unwatch(&oracle->volumes[i], oracle->nodes_n);
+        for (size_t node = 0; node < oracle->nodes_n; node++)
+            free(oracle->volumes[i].nodes[node].unlocated);
         free(oracle->volumes[i].nodes);
     }
     hash_table_close(&oracle->refused);

@@ -95,6 +95,8 @@ struct replica_seen {
     struct replica_vector promised; /* told to others as held */
     uint64_t base_seq, swept_floor;
     struct backlog_seen backlog;
+    const struct delta_seen **unlocated; /* It holds them for locations that it has yet to replay. */
+    size_t unlocated_n, unlocated_capacity;
 };
 
 struct volume_watched {

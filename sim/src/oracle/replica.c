@@ -61,6 +61,8 @@ struct check_bytes {
     size_t node, volume;
     const struct replica_volume *replica;
     const struct replica_stamp *stamp;
+    bool is_repeated;
+    bool awaits_replay; /* The check has to be repeated. */
 };
 
 /* What another commit has replaced, and is shown by now, need not be here any more. */
@@ -136,19 +138,23 @@ static bool is_held_twice(const struct check_bytes *check)
 
 static int check_bytes(void *context, const struct replica_op *op)
 {
-    const struct check_bytes *check = context;
+    struct check_bytes *check = context;
     const struct replica_content_id *content = oracle_bucket_content_of(op);
     if (content == NULL)
         return 0;
-    oracle_bucket_held(check->world, check->node, check->volume, content);
+    if (!check->is_repeated)
+        oracle_bucket_held(check->world, check->node, check->volume, content);
     const struct node *node = &check->world->nodes[check->node];
     const struct disk *disk = &node->disk;
     if ((replica_contents_state(node->contents, content) >= REPLICA_CONTENTS_FILLED &&
          !replica_contents_deferred_is(node->contents, content)) ||
         is_replaced(check, op) || is_replaced_by_replay(check, *op) ||
-        oracle_bucket_covers(check->replica, content) ||
-        oracle_excuse(check->world, WORLD_EXCUSE_HELD_BEFORE_REPLAY, is_located_by_replay(check, *content)))
+        oracle_bucket_covers(check->replica, content))
         return 0;
+    if (is_located_by_replay(check, *content)) {
+        check->awaits_replay = true;
+        return 0;
+    }
     /* The record of a content can rot after the voter has checked it. The fault atlas counts such a disk as lost. */
     if (!oracle_excuse(check->world, WORLD_EXCUSE_HELD_TWICE,
                        replica_contents_is_damaged(disk->contents, content) && is_held_twice(check)) &&
@@ -180,6 +186,33 @@ static void check_held(struct world *world, size_t node, size_t volume, const st
      * replaced it. */
     if (replica_vector_covers_dot(&state->applied, dot) || !replica_vector_covers_dot(&state->ordered, dot))
         ledger_each_op(delta, check_bytes, &check);
+
+    if (check.awaits_replay) {
+        struct replica_seen *seen = &world->oracle->volumes[volume].nodes[node];
+        seen->unlocated =
+            world_grow(seen->unlocated, seen->unlocated_n, &seen->unlocated_capacity, sizeof delta);
+        seen->unlocated[seen->unlocated_n++] = delta;
+    }
+}
+
+/* Once the location has been replayed, the map must cover the data. */
+static void repeat_held(struct world *world, size_t node, size_t volume, struct replica_seen *seen)
+{
+    for (size_t i = seen->unlocated_n; i > 0; i--) {
+        const struct delta_seen *delta = seen->unlocated[i - 1];
+        struct check_bytes check = {.world = world,
+                                    .node = node,
+                                    .volume = volume,
+                                    .replica = oracle_replica(world, node, volume),
+                                    .stamp = &delta->stamp,
+                                    .is_repeated = true};
+
+        /* Another crash may have taken back that the voter holds the delta. */
+        if (!delta->lost && replica_vector_covers_dot(&seen->held, &delta->dot))
+            ledger_each_op(delta, check_bytes, &check);
+        if (!check.awaits_replay)
+            seen->unlocated[i - 1] = seen->unlocated[--seen->unlocated_n];
+    }
 }
 
 /* Applied */
@@ -336,6 +369,7 @@ void oracle_replica_look(struct world *world, size_t node, size_t volume)
     }
     if (!replica_vector_equal(&state->applied, &seen->applied))
         look_at_applied(world, node, volume, state, seen);
+    repeat_held(world, node, volume, seen);
 }
 
 /* A voter says what it holds, and keeps to that. */

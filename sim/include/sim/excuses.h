@@ -21,7 +21,6 @@ struct world;
     X(ANNOUNCED_SPAN, 1, "a node announced chunks of a span that an heir had discarded")                     \
     X(DRAFT_ON_FAILED_DISK, 1, "a failed disk lost a synced draft")                                          \
     X(GROUP_FORGOTTEN, 1, "a member left a minted group commit whose verdict was forgotten")                 \
-    X(GROUP_UNREAD, 1, "the op list of a group commit or of a part could not be compared")                   \
     X(FAILED_CHANGE_FROM_BACKUP, 1, "an older copy of a disk committed a change that had failed")            \
     X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
     X(BUCKET_UNMOVABLE, 2, "a false upload could not be collected")                                          \

@@ -17,7 +17,7 @@ struct attempt_seen {
     struct hash_table ranks;   /* rank → 1 */
     struct hash_table changes; /* hash of a target → hash of what a member made of it */
     bool has_conflict;
-    bool is_incomplete; /* The oracle could not read an op list. */
+    bool lacks_part; /* No node had an intact op list of a ready member, so the attempt cannot be minted. */
 };
 
 /* A view in an attempt. */
@@ -133,19 +133,36 @@ static int note_change(void *context, const struct replica_op *op)
     return 0;
 }
 
+static bool read_part(struct world *world, size_t node, struct attempt_seen *attempt,
+                      const struct replica_delta *part)
+{
+    struct replica_buffer list;
+    const uint8_t *ops;
+    size_t n;
+
+    replica_buffer_init(&list);
+    const bool is_read = world_node_is_up(world, node) &&
+                         storage_peek_ops(&world->nodes[node], part, &list, &ops, &n) == 0 &&
+                         replica_ops_each(ops, n, note_change, attempt) == 0;
+    replica_buffer_close(&list);
+    return is_read;
+}
+
+/* A member is ready only when voters have its op list, so the read is repeated there if the member's own copy is damaged. */
 static void note_part(struct world *world, size_t node, struct attempt_seen *attempt,
                       const struct commit *part)
 {
-    struct replica_buffer list;
     struct replica_delta delta;
-    const uint8_t *ops;
-    size_t n;
-    replica_buffer_init(&list);
-    if (replica_delta_decode(part->proposal.data, part->proposal.size, &delta) != 0 ||
-        storage_peek_ops(&world->nodes[node], &delta, &list, &ops, &n) != 0 ||
-        replica_ops_each(ops, n, note_change, attempt) != 0)
-        attempt->is_incomplete = true;
-    replica_buffer_close(&list);
+
+    if (replica_delta_decode(part->proposal.data, part->proposal.size, &delta) != 0) {
+        world_fail(world, "node %zu is ready with a part that cannot be decoded", node);
+        return;
+    }
+
+    for (size_t i = 0; i < world->options.nodes; i++)
+        if (read_part(world, (node + i) % world->options.nodes, attempt, &delta))
+            return;
+    attempt->lacks_part = true;
 }
 
 struct comparison {
@@ -167,10 +184,25 @@ static int compare_change(void *context, const struct replica_op *op)
     return 0;
 }
 
-void oracle_group_minted(struct world *world, size_t node, struct delta_seen *delta)
+void oracle_group_compare(struct world *world, size_t node, const struct delta_seen *delta)
 {
     const struct attempt_seen *attempt = find_attempt(world->oracle, &delta->stamp.commit);
     struct comparison comparison = {.attempt = attempt};
+    if (attempt == NULL)
+        return;
+
+    ledger_each_op(delta, compare_change, &comparison);
+    if (attempt->lacks_part)
+        world_fail(world, "node %zu stored a group commit with a part that no node could read", node);
+    else if (comparison.expected != attempt->changes.set.n || comparison.others > 0)
+        world_fail(world,
+                   "node %zu stored a group commit with %zu of its members' %zu changes, and %zu others",
+                   node, comparison.expected, attempt->changes.set.n, comparison.others);
+}
+
+void oracle_group_minted(struct world *world, size_t node, struct delta_seen *delta)
+{
+    const struct attempt_seen *attempt = find_attempt(world->oracle, &delta->stamp.commit);
     if (attempt == NULL)
         return;
     oracle_mark(world, WORLD_MARK_GROUP_COMMITTED);
@@ -179,13 +211,12 @@ void oracle_group_minted(struct world *world, size_t node, struct delta_seen *de
                    attempt->ready, attempt->size);
     if (attempt->has_conflict)
         world_fail(world, "node %zu stored a group commit whose members changed one path differently", node);
-    ledger_read_ops(world, node, delta);
-    ledger_each_op(delta, compare_change, &comparison);
-    if (!oracle_excuse(world, WORLD_EXCUSE_GROUP_UNREAD, delta->ops == NULL || attempt->is_incomplete) &&
-        (comparison.expected != attempt->changes.set.n || comparison.others > 0))
-        world_fail(world,
-                   "node %zu stored a group commit with %zu of its members' %zu changes, and %zu others",
-                   node, comparison.expected, attempt->changes.set.n, comparison.others);
+
+    /* The ledger has a long op list compared as soon as it can read it, at the latest when a voter holds the delta. */
+    if (delta->ops != NULL)
+        oracle_group_compare(world, node, delta);
+    else
+        ledger_read_ops(world, node, delta);
 }
 
 /* Members */

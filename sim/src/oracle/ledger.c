@@ -294,8 +294,10 @@ void ledger_read_ops(struct world *world, size_t node, struct delta_seen *delta)
     replica_buffer_init(&list);
     if (replica_volume_read(oracle_replica(world, node, delta->volume), &delta->dot, &record) == 0 &&
         replica_delta_decode(record.data, record.size, &decoded) == 0 &&
-        storage_peek_ops(&world->nodes[node], &decoded, &list, &ops, &n) == 0)
+        storage_peek_ops(&world->nodes[node], &decoded, &list, &ops, &n) == 0) {
         copy_ops(delta, ops, n);
+        oracle_group_compare(world, node, delta);
+    }
     replica_buffer_close(&record);
     replica_buffer_close(&list);
 }

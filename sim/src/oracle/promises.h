@@ -272,6 +272,8 @@ void oracle_group_close(struct oracle *oracle);
 void oracle_group_look(struct world *world, size_t node);
 void oracle_group_node_loaded(struct world *world, size_t node);
 void oracle_group_minted(struct world *world, size_t node, struct delta_seen *delta);
+/* The ledger has the delta's op list. If it is a group commit, it must have exactly the changes of its members. */
+void oracle_group_compare(struct world *world, size_t node, const struct delta_seen *delta);
 /* The call of a rank that still waits for the others on that view, or NULL. */
 const struct world_call *oracle_group_find_waiting(const struct world *world, const struct replica_id *view);
 void oracle_group_succeeded(struct world *world, const struct world_call *call,

@@ -33,11 +33,6 @@ struct world;
     X(BUCKET_DATA_LOST, 1, "a recovery point lacked data that all voters had lost")                          \
     X(BUCKET_HISTORY_GAP, 1, "a recovery point lacked a version that may have expired")                      \
     X(BUCKET_HISTORY_FREED, 1, "a recovery point lacked a freed version that all maps referenced again")     \
-    X(BUCKET_VOTER_LOST, 4, "a bucket was not checked for garbage, because a voter was lost")                \
-    X(BUCKET_AWAITED_LEASE, 4, "garbage stayed in a bucket until a proposal's lease ended")                  \
-    X(PURGE_INTERRUPTED, 1, "a purge that did not run to its end left a copy in a tag")                      \
-    X(PURGE_LATER_FILE, 1, "a new file was committed at a purged path after the second round")               \
-    X(PURGE_VOTER_AWAY, 1, "a voter that was offline during a purge had minted a copy")                      \
     X(PURGE_WRITTEN_AGAIN, 1, "an older copy of a disk wrote a purged file again")                           \
     X(PURGE_BACKUP, 1, "a disk that was rolled back or copied had purged data at a confirmation")
 

@@ -94,19 +94,6 @@ static bool is_needed(struct place place, const struct replica_content_id *conte
     return needs;
 }
 
-bool oracle_bucket_end_has_all_voters(struct world *world, size_t volume)
-{
-    const struct place place = {world, volume};
-    const struct gossip_peer *peer = world_peer(place.world, find_voter(place));
-    const struct gossip_volume *entry =
-        gossip_control_volume(gossip_peer_control(peer), &place_watched(place)->id);
-    size_t n = 0;
-    for (size_t at = 0; at < place.world->options.nodes; at++)
-        n += world_node_is_up(place.world, at) && oracle_is_voter(place.world, at, place.volume);
-    return entry != NULL &&
-           !oracle_excuse(world, WORLD_EXCUSE_BUCKET_VOTER_LOST, n != entry->configuration.voters_n);
-}
-
 struct sum {
     struct place place;
     struct replica_content_id last;
@@ -185,7 +172,7 @@ static void outwait_proposals(struct place place)
 {
     const uint64_t until_ms = world_now(place.world) + GOSSIP_LEASE_MS;
     while (!place.world->failed && world_now(place.world) < until_ms && why_too_large(place) != NULL &&
-           oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_AWAITED_LEASE, sum_referenced(place).has_need))
+           sum_referenced(place).has_need)
         world_run_for(place.world, PAUSE_MS);
 }
 
@@ -210,7 +197,8 @@ bool oracle_bucket_end(struct world *world, bool shrinks)
             continue;
         await(place, "take a FLUSH", why_not_flushed);
         await(place, "catch up", why_lagging);
-        if (shrinks && oracle_bucket_end_has_all_voters(world, place.volume)) {
+        if (shrinks) {
+            (void)repeat_replace_lost_voters(world, place.volume); /* A deletion needs every voter. */
             outwait_proposals(place);
             await(place, "shrink", why_too_large);
         }

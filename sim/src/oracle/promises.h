@@ -310,13 +310,11 @@ void oracle_bucket_point_flushed(struct world *world, const struct world_call *c
 /* Whether any locations cover the content. */
 bool oracle_bucket_covers(const struct replica_volume *replica, const struct replica_content_id *content);
 
-/* bucket_end.c. A deletion needs every voter, so none may be lost. */
-bool oracle_bucket_end_has_all_voters(struct world *world, size_t volume);
-
 /* purge.c */
 bool oracle_purge_is_secret(struct replica_path path);
 void oracle_purge_look(struct world *world, size_t node);
-void oracle_purge_end(struct world *world, size_t node);
+/* All nodes are at rest. ms: for coming to rest again, after a purge that had to be repeated. */
+void oracle_purge_end(struct world *world, uint64_t ms);
 
 /* tags.c */
 /* The digest of what a map shows below root. Errors: those of replica_map_list. */

@@ -2,7 +2,9 @@
  *
  * - When a survey confirms a purge, no disk has the data of a purged version, unless it is forgotten or a backup.
  * - Once all is at rest, every node has finished the purges, and neither a node nor the bucket has that data. One run suffices for
- *   that, whatever tags have raced with it. */
+ *   that, whatever tags have raced with it.
+ * - If that run was interrupted or has missed a voter, the guarantee says to purge again. The simulator does so once, and then
+ *   allows no copy. */
 #include "oracle/bucket.h"
 #include "oracle/promises.h"
 
@@ -34,6 +36,7 @@ struct purged {
     uint64_t path_hlc; /* of the newest round that has purged the path */
     const struct world_call *put;
     const char *bucket_reason;
+    bool is_repeated, needs_repeat;
     /* What the ledger says about that put */
     const struct delta_seen *first; /* the earliest commit that has it at the purged path */
     bool is_written_again;          /* Another such commit is stamped after the newest purge. */
@@ -132,10 +135,7 @@ static const struct gossip_volume *find_bucket_owner(const struct purged *purged
         peer == NULL ? NULL
                      : gossip_control_volume(gossip_peer_control(peer),
                                              &purged->world->oracle->volumes[purged->volume].id);
-    return entry != NULL && entry->bucket.address[0] != '\0' && !entry->bucket.is_fenced &&
-                   oracle_bucket_end_has_all_voters(purged->world, purged->volume)
-               ? entry
-               : NULL;
+    return entry != NULL && entry->bucket.address[0] != '\0' && !entry->bucket.is_fenced ? entry : NULL;
 }
 
 static bool has_wiped_bucket(void *context)
@@ -171,9 +171,13 @@ static bool is_purged_put(struct purged *purged, const struct world_call *put)
     purged->first = purged->copy = NULL;
     purged->is_written_again = false;
     each_applied_op(purged, note_version);
-    return purged->first != NULL && purged->first->stamp.hlc < purged->hlc &&
-           !oracle_excuse(purged->world, WORLD_EXCUSE_PURGE_LATER_FILE,
-                          purged->first->stamp.hlc >= purged->path_hlc);
+    return purged->first != NULL && purged->first->stamp.hlc < purged->hlc;
+}
+
+/* Only the first two rounds purge the path. A file that is committed there afterwards is a new one. */
+static bool is_later_file(const struct purged *purged)
+{
+    return purged->first->stamp.hlc >= purged->path_hlc;
 }
 
 static bool has_put(const struct purged *purged, size_t node)
@@ -193,18 +197,18 @@ static bool may_write_again(const struct purged *purged)
     return node_at(world, purged->put->node)->has_lost_store;
 }
 
-/* Whether the volume has the put's data for a reason that the guarantee allows. */
-static bool may_stay(const struct purged *purged)
+/* Whether the guarantee tells the user to purge again in order to erase the put. */
+static bool is_beyond_reach(const struct purged *purged)
 {
-    const struct world *world = purged->world;
-    if (oracle_excuse(world, WORLD_EXCUSE_PURGE_WRITTEN_AGAIN,
-                      purged->is_written_again && may_write_again(purged)))
+    const struct oracle *oracle = purged->world->oracle;
+
+    if (is_later_file(purged))
         return true;
-    return purged->copy != NULL &&
-           (oracle_excuse(world, WORLD_EXCUSE_PURGE_INTERRUPTED,
-                          world->oracle->volumes[purged->volume].purged_hlc < purged->first->stamp.hlc) ||
-            oracle_excuse(world, WORLD_EXCUSE_PURGE_VOTER_AWAY,
-                          hash_table_get(&world->oracle->absentees, &purged->copy->dot.actor.store) != NULL));
+    if (purged->copy == NULL)
+        return false;
+
+    const bool was_interrupted = oracle->volumes[purged->volume].purged_hlc < purged->first->stamp.hlc;
+    return was_interrupted || hash_table_get(&oracle->absentees, &purged->copy->dot.actor.store) != NULL;
 }
 
 /* If the commit of such a new file does not happen, its data stays until the proposal's lease ends. The writer keeps the file. */
@@ -262,14 +266,26 @@ static void check_purged(struct purged *purged)
     if (!world_run_until(world, has_finished, purged, PURGED_MS))
         world_fail(world, "node %zu does not finish a purge", purged->node);
 
+    /* A deletion in the bucket needs every voter. */
+    if (find_bucket_owner(purged) != NULL)
+        (void)repeat_replace_lost_voters(world, purged->volume);
+
     const bool is_wiped = world_run_until(world, has_wiped_bucket, purged, PURGED_MS);
     if (!is_wiped && !is_held_up_by_lie(purged))
         world_fail(world, "the bucket is not wiped: %s", purged->bucket_reason);
 
     for (size_t i = 0; i < world->calls_n && !world->failed; i++) {
         const struct world_call *put = world->calls[i];
-        if (!is_purged_put(purged, put) || may_stay(purged))
+        if (!is_purged_put(purged, put))
             continue;
+        if (!purged->is_repeated && is_beyond_reach(purged)) {
+            purged->needs_repeat = true;
+            continue;
+        }
+        if (oracle_excuse(world, WORLD_EXCUSE_PURGE_WRITTEN_AGAIN,
+                          purged->is_written_again && may_write_again(purged)))
+            continue;
+
         oracle_mark(world, WORLD_MARK_PURGED);
         if (is_wiped)
             check_bucket(purged);
@@ -277,13 +293,68 @@ static void check_purged(struct purged *purged)
     }
 }
 
-void oracle_purge_end(struct world *world, size_t node)
+/* Returns whether the purge has to be repeated. */
+static bool check_nodes(struct world *world, size_t volume, bool is_repeated)
 {
-    for (size_t volume = 0; volume < world->oracle->volumes_n && !world->failed; volume++) {
-        struct purged purged = {.world = world, .node = node, .volume = volume};
+    bool needs_repeat = false;
+
+    for (size_t node = 0; node < world->options.nodes && !world->failed; node++) {
+        struct purged purged = {.world = world, .node = node, .volume = volume, .is_repeated = is_repeated};
+
         each_applied_op(&purged, note_purge);
         if (purged.hlc > 0 && !oracle_is_deleted(world, node, &world->oracle->volumes[volume].id))
             check_purged(&purged);
+        needs_repeat = needs_repeat || purged.needs_repeat;
+    }
+    return needs_repeat;
+}
+
+static size_t find_voter(const struct world *world, size_t volume)
+{
+    for (size_t node = 0; node < world->options.nodes; node++)
+        if (oracle_replica(world, node, volume) != NULL && oracle_is_voter(world, node, volume))
+            return node;
+    return 0;
+}
+
+/* Returns whether the command has run to its end. */
+static bool run_command(struct world *world, size_t node, const struct replica_id *volume)
+{
+    struct gossip_peer_request closing = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+
+    if (!world_node_is_up(world, node) || world_view_open(world, node, volume, &closing.view) != 0)
+        return false;
+
+    const bool is_complete =
+        world_purge_command_wait(world, world_purge_command_start(world, node, &closing.view, WORLD_SECRET));
+    if (world_node_is_up(world, node))
+        (void)world_call_wait(world, world_call_request(world, node, &closing));
+    return is_complete;
+}
+
+/* A node can still restart because of damage that it finds only now, so the command gets several attempts. */
+static void purge_again(struct world *world, size_t volume)
+{
+    const uint64_t until_ms = world_now(world) + PURGED_MS;
+
+    while (!world->failed &&
+           !run_command(world, find_voter(world, volume), &world->oracle->volumes[volume].id)) {
+        if (world_now(world) >= until_ms)
+            world_fail(world, "a purge cannot be repeated, although all faults are over");
+        world_run_for(world, SURVEY_PAUSE_MS);
+    }
+}
+
+void oracle_purge_end(struct world *world, uint64_t ms)
+{
+    for (size_t volume = 0; volume < world->oracle->volumes_n && !world->failed; volume++) {
+        /* A volume whose bucket was taken over is read-only, and so cannot be purged any more. */
+        if (!check_nodes(world, volume, false) || world->oracle->volumes[volume].data.is_taken_over)
+            continue;
+
+        purge_again(world, volume);
+        rest_reach(world, ms);
+        (void)check_nodes(world, volume, true);
     }
 }
 
@@ -334,7 +405,7 @@ void oracle_purge_surveyed(struct world *world, size_t node, const struct replic
     each_applied_op(&purged, note_purge);
     for (size_t i = 0; i < world->calls_n; i++) {
         const struct world_call *put = world->calls[i];
-        if (!is_purged_put(&purged, put))
+        if (!is_purged_put(&purged, put) || is_later_file(&purged))
             continue;
         for (size_t at = 0; at < world->options.nodes && !world->failed; at++)
             if (has_confirmed_wrongly(&purged, at))

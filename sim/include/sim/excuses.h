@@ -25,7 +25,6 @@ struct world;
     X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
     X(BUCKET_UNMOVABLE, 2, "a false upload could not be collected")                                          \
     X(BUCKET_NEVER_OWNED, 1, "the erasure of a volume that never won its prefix stayed pending")             \
-    X(BUCKET_ERASURE_WAITS, 1, "an erasure kept its claims and its mark, because a voter was lost")          \
     X(BUCKET_ERASURE_OVERTAKEN, 1, "a delayed request created metadata that an erasure had passed")          \
     X(BUCKET_EXPIRED_HISTORY, 1, "a recovery replayed a version whose data had expired")                     \
     X(BUCKET_DROPPED_BY_FAULT, 1, "a voter lost unverified data at a restart or by a fault")                 \

@@ -29,8 +29,8 @@ struct body {
 
 struct object {
     struct world_object public;
-    bool is_late;       /* A request created it after its sender had stopped waiting. */
-    bool was_in_flight; /* as that request's */
+    bool is_late;     /* A request created it after its sender had stopped waiting. */
+    uint64_t left_ms; /* as that request's */
     struct body *body;
 };
 
@@ -48,7 +48,7 @@ struct request {
     uint64_t offset, size;
     uint64_t expires_ms; /* of its URL; UINT64_MAX: it has credentials */
     uint64_t due_ms;     /* of a late one */
-    bool was_in_flight;  /* The network has held it since before any erasure of its prefix ended. */
+    uint64_t left_ms;    /* since when the network has held a late one; otherwise 0 */
 };
 
 struct world_bucket {

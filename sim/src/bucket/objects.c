@@ -154,7 +154,7 @@ void objects_put(struct world_bucket *bucket, const char *path, struct body *bod
     objects_body_release(&object->body);
     object->body = shared;
     object->is_late = false;
-    object->was_in_flight = false;
+    object->left_ms = 0;
     object->public.size = shared->size;
     object->public.modified_ms = clock_wall(&(struct clock){0}, bucket->now_ms);
 }

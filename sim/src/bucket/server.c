@@ -44,7 +44,7 @@ static int get(struct world_bucket *bucket, const struct request *request, const
     return 0;
 }
 
-static int list(const struct world_bucket *bucket, const struct request *request, struct replica_buffer *out)
+static int list(struct world_bucket *bucket, const struct request *request, struct replica_buffer *out)
 {
     const bool continues = strcmp(request->other_path, request->path) >= 0;
     const size_t first = continues ? objects_seek(bucket, request->other_path) +
@@ -53,6 +53,8 @@ static int list(const struct world_bucket *bucket, const struct request *request
     size_t n = 0;
     while (n < bucket->options.page_keys && objects_has_prefix(bucket, first + n, request->path))
         n++;
+    if (n == 0 && !continues)
+        oracle_bucket_erase_found_empty(bucket, request);
     replica_buffer_append(out, &(bool){objects_has_prefix(bucket, first + n, request->path)}, sizeof(bool));
     for (size_t i = first; i < first + n; i++) {
         const struct world_object *object = &bucket->objects[i].public;
@@ -166,7 +168,7 @@ static void execute_late(struct world_bucket *bucket, uint64_t until_ms)
         if (bucket->objects_n > objects_n) {
             struct object *created = objects_find(bucket, request.path);
             created->is_late = true;
-            created->was_in_flight = request.was_in_flight;
+            created->left_ms = request.left_ms;
         }
         server_close_request(&request);
     }

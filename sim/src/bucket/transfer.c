@@ -392,7 +392,7 @@ static void send_body(struct transfer *transfer)
 /* From now on, the sender can no longer prevent that the request arrives. */
 static void leave_to_network(struct transfer *transfer)
 {
-    transfer->request.was_in_flight = !oracle_bucket_erase_has_ended(bucket_of(transfer), &transfer->request);
+    transfer->request.left_ms = bucket_of(transfer)->now_ms;
 }
 
 static void repeat_later(struct transfer *transfer)

@@ -464,6 +464,7 @@ struct oracle_bucket *oracle_bucket_new(void)
     oracle->bodies = (struct hash_table){.key_size = REPLICA_HASH_SIZE, .value_size = REPLICA_HASH_SIZE};
     oracle->uploads = (struct hash_table){.key_size = REPLICA_HASH_SIZE, .value_size = sizeof(uint64_t)};
     oracle->doomed = oracle->uploads;
+    oracle->scans = oracle->uploads;
     oracle->void_points = oracle->uploads;
     oracle->announced = (struct hash_table){.key_size = REPLICA_ID_SIZE, .value_size = sizeof(uint64_t)};
     oracle->history_gaps =
@@ -478,6 +479,7 @@ void oracle_bucket_destroy(struct oracle_bucket **oracle)
     hash_table_close(&(*oracle)->bodies);
     hash_table_close(&(*oracle)->uploads);
     hash_table_close(&(*oracle)->doomed);
+    hash_table_close(&(*oracle)->scans);
     hash_table_close(&(*oracle)->void_points);
     hash_table_close(&(*oracle)->announced);
     hash_table_close(&(*oracle)->history_gaps);

@@ -34,6 +34,7 @@ struct oracle_bucket {
     struct hash_table lied;         /* content id → 1: a liar has uploaded it */
     struct hash_table uploads; /* hash of a node, an address and a body → the time of its last upload */
     struct hash_table doomed;  /* hash of a path → the time of its object, which an erasure has to delete */
+    struct hash_table scans;   /* hash of a directory → when an erasure last found it empty */
     struct hash_table void_points; /* hashes of the paths of points that arrived after an erasure's mark */
     uint64_t unique_ms;     /* No node may repeat an upload within this time; 0 in a run with faults. */
     struct imported newest; /* the one that was imported last */

@@ -80,15 +80,10 @@ static bool has_mark(const struct world_bucket *bucket, const char *address, uin
     return false;
 }
 
-/* An erasure ends by deleting its mark and the owner. Returns the world of the erased volume, or NULL. */
-static const struct world *find_ended_erasure(const struct world_bucket *bucket,
-                                              const struct request *request)
+/* Returns the world of a volume in that prefix whose erasure has begun, or NULL. */
+static const struct world *find_erasure(const struct world_bucket *bucket, const char *prefix)
 {
-    char prefix[WORLD_BUCKET_PATH_SIZE], erased[WORLD_BUCKET_PATH_SIZE];
-
-    snprintf(prefix, sizeof prefix, "%.*s", (int)request->address_size, request->path);
-    if (has_owner(bucket, prefix))
-        return NULL;
+    char erased[WORLD_BUCKET_PATH_SIZE];
 
     for (size_t i = 0; i < bucket->worlds_n; i++) {
         const struct world *world = bucket->worlds[i];
@@ -104,20 +99,44 @@ static const struct world *find_ended_erasure(const struct world_bucket *bucket,
     return NULL;
 }
 
-bool oracle_bucket_erase_has_ended(const struct world_bucket *bucket, const struct request *request)
+/* An erasure ends by deleting its mark and the owner. A later scan could delete nothing, so it does not count. */
+void oracle_bucket_erase_found_empty(struct world_bucket *bucket, const struct request *request)
 {
-    return find_ended_erasure(bucket, request) != NULL;
+    char prefix[WORLD_BUCKET_PATH_SIZE];
+
+    snprintf(prefix, sizeof prefix, "%.*s", (int)request->address_size, request->path);
+    if (find_erasure(bucket, prefix) == NULL || !has_owner(bucket, prefix))
+        return;
+
+    const struct replica_hash key = key_of(request->path);
+    *(uint64_t *)hash_table_put(&bucket->oracle->scans, &key) = bucket->now_ms;
 }
 
-/* A request that the network has held until the end of an erasure still arrives. But a node that sends one
- * afterwards has failed to stop writing, even if that request is delayed too. */
+/* Whether the network was holding the request for that path when the erasure last scanned its directory. No erasure can prevent such
+ * an object. But a node that sends a request after the scan has failed to stop writing, even if that request is delayed too. */
+static bool has_passed_scan(const struct world_bucket *bucket, const char *path, size_t prefix_size,
+                            uint64_t left_ms)
+{
+    char directory[WORLD_BUCKET_PATH_SIZE];
+    const size_t size = prefix_size + strcspn(path + prefix_size, "/") + 1;
+
+    snprintf(directory, sizeof directory, "%.*s", (int)size, path);
+    const struct replica_hash key = key_of(directory);
+    const uint64_t *scanned_ms = hash_table_get(&bucket->oracle->scans, &key);
+    return left_ms != 0 && scanned_ms != NULL && left_ms <= *scanned_ms;
+}
+
 static bool comes_after_erasure(const struct world_bucket *bucket, const struct request *request)
 {
-    if (!request->was_in_flight)
+    char prefix[WORLD_BUCKET_PATH_SIZE];
+
+    snprintf(prefix, sizeof prefix, "%.*s", (int)request->address_size, request->path);
+    const struct world *world = find_erasure(bucket, prefix);
+    if (world == NULL || has_owner(bucket, prefix))
         return false;
 
-    const struct world *world = find_ended_erasure(bucket, request);
-    return world != NULL && oracle_excuse(world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN, true);
+    return oracle_excuse(world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
+                         has_passed_scan(bucket, request->path, request->address_size, request->left_ms));
 }
 
 bool oracle_bucket_erase_voids(struct world_bucket *bucket, const char *address,
@@ -202,31 +221,6 @@ static bool is_metadata(const char *text)
            (key.kind == BUCKET_KEY_POINT || key.kind == BUCKET_KEY_PART);
 }
 
-/* Whether a registry names a voter whose store no longer exists. Some plans never replace voters. */
-static bool has_lost_voter(struct place place)
-{
-    for (size_t node = 0; node < place.world->options.nodes; node++) {
-        const struct gossip_volume *entry = find_entry(place, node);
-        if (entry == NULL)
-            continue;
-
-        size_t found_n = 0;
-        for (size_t at = 0; at < place.world->options.nodes; at++) {
-            const struct replica_id store = world_store(place.world, at);
-            found_n += gossip_configuration_is_voter(&entry->configuration, &store);
-        }
-        return found_n < entry->configuration.voters_n;
-    }
-    return false;
-}
-
-/* A voter that has stopped writing cannot take back a request that the network still holds. */
-static bool came_too_late(struct place place, size_t at)
-{
-    return oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
-                         place.world->options.bucket->objects[at].was_in_flight);
-}
-
 /* Another upload that arrives after the erasure stays, even if it has the name of an erased object. */
 static void check_erased(struct place place, bool keeps_claims)
 {
@@ -243,7 +237,14 @@ static void check_erased(struct place place, bool keeps_claims)
         const struct replica_hash key = key_of(object->path);
         const uint64_t *modified_ms = hash_table_get(&bucket->oracle->doomed, &key);
         const bool is_doomed = modified_ms != NULL && *modified_ms == object->modified_ms;
-        if (is_doomed || (is_metadata(object->path + strlen(prefix)) && !came_too_late(place, at)))
+        if (!is_doomed && !is_metadata(object->path + strlen(prefix)))
+            continue;
+
+        /* An erasure that keeps its claims scans again and again, so no request can overtake it. */
+        if (is_doomed || keeps_claims ||
+            !oracle_excuse(
+                place.world, WORLD_EXCUSE_BUCKET_ERASURE_OVERTAKEN,
+                has_passed_scan(bucket, object->path, strlen(prefix), bucket->objects[at].left_ms)))
             world_fail(place.world, "an erasure has ended, and left %s", object->path);
     }
     oracle_mark(place.world, WORLD_MARK_BUCKET_ERASED);
@@ -262,28 +263,54 @@ static uint64_t ms_until_deletion(struct place place)
     return ms;
 }
 
+/* The voters cannot tell a prefix that they never won from one on another server, so they keep reporting it. That needs a commit,
+ * because a volume without any has nothing to erase on any server. */
+static bool may_be_on_other_server(struct place place)
+{
+    const struct data_watched *data = &place_watched(place)->data;
+    if (!data->lacks_owner || data->has_won)
+        return false;
+
+    for (size_t node = 0; node < place.world->options.nodes; node++) {
+        const struct replica_volume *replica = oracle_replica(place.world, node, place.volume);
+        if (replica == NULL || !oracle_is_voter(place.world, node, place.volume))
+            continue;
+
+        const struct replica_vector *stored = &replica_volume_state(replica)->stored;
+        if (stored->n > 0 || stored->since > 0)
+            return true;
+    }
+    return false;
+}
+
+static bool await_end(struct place place)
+{
+    return world_run_until(place.world, has_ended, &place, ms_until_deletion(place) + PATIENCE_MS);
+}
+
 void oracle_bucket_erase_end(struct place place)
 {
     const struct data_watched *data = &place_watched(place)->data;
     if (!data->was_scheduled)
         return;
 
-    const uint64_t patience_ms = ms_until_deletion(place) + PATIENCE_MS;
-    const bool is_pending = !world_run_until(place.world, has_ended, &place, patience_ms);
-
-    /* The voters cannot tell a prefix that they never won from one on another server, so they keep reporting it. */
-    if (is_pending && oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_NEVER_OWNED, data->lacks_owner))
+    bool is_pending = !await_end(place);
+    if (is_pending &&
+        oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_NEVER_OWNED, may_be_on_other_server(place)))
         return;
 
-    /* Nor can they tell a lost voter from one that will return and write a point. All but the claims must be gone. */
-    if (is_pending && !oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_ERASURE_WAITS,
-                                     data->is_erasing && has_lost_voter(place))) {
-        world_fail(place.world, "the erasure of a deleted volume does not end");
-        return;
+    /* The voters cannot tell a lost voter from one that will return and write a point. Until it is replaced, they keep the claims. */
+    if (is_pending && data->is_erasing && repeat_has_lost_voter(place.world, place.volume)) {
+        if (!is_contested(place))
+            check_erased(place, true);
+        (void)repeat_replace_lost_voters(place.world, place.volume);
+        is_pending = !await_end(place);
     }
 
-    if (!data->is_erasing)
+    if (is_pending)
+        world_fail(place.world, "the erasure of a deleted volume does not end");
+    else if (!data->is_erasing)
         oracle_mark(place.world, WORLD_MARK_BUCKET_ERASURE_CANCELLED);
     else if (!is_contested(place))
-        check_erased(place, is_pending);
+        check_erased(place, false);
 }

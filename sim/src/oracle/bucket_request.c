@@ -118,6 +118,14 @@ static void note_claim(struct place place, const void *context)
     data->is_taken_over = data->is_taken_over || claim->epoch > data->bucket.epoch;
 }
 
+static void note_owner(struct place place, const void *context)
+{
+    const struct bucket_key *owner = context;
+
+    if (replica_id_equal(&owner->id, &place_watched(place)->id))
+        place_watched(place)->data.has_won = true;
+}
+
 void oracle_bucket_request_written(struct world_bucket *bucket, const struct request *request,
                                    const struct body *body)
 {
@@ -133,6 +141,8 @@ void oracle_bucket_request_written(struct world_bucket *bucket, const struct req
         note_announcement(bucket, body);
     if (name.is_record && name.record.kind == BUCKET_KEY_CLAIM)
         each_volume(bucket, name.address, note_claim, &name.record);
+    if (name.is_record && name.record.kind == BUCKET_KEY_OWNER)
+        each_volume(bucket, name.address, note_owner, &name.record);
     if (name.is_record && name.record.kind == BUCKET_KEY_POINT &&
         !oracle_bucket_erase_voids(bucket, name.address, request, &name.record))
         oracle_bucket_point_written(bucket, name.address, request->path);

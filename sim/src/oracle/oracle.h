@@ -87,8 +87,8 @@ void oracle_bucket_destroy(struct oracle_bucket **oracle);
 void oracle_bucket_request_written(struct world_bucket *bucket, const struct request *request,
                                    const struct body *body);
 void oracle_bucket_request_deleted(struct world_bucket *bucket, const char *path, size_t address_size);
-/* Whether the prefix of the request has been erased to the end. */
-bool oracle_bucket_erase_has_ended(const struct world_bucket *bucket, const struct request *request);
+/* A LIST has found no object in its directory. */
+void oracle_bucket_erase_found_empty(struct world_bucket *bucket, const struct request *request);
 /* Whether a content is exempt from the promises, because a liar has uploaded it or a test has changed the bucket.
  * That counts as an excuse, so ask last. */
 bool oracle_bucket_is_exempt(const struct world_bucket *bucket, const struct replica_content_id *content);

@@ -76,6 +76,7 @@ struct data_watched {
     struct gossip_volume_bucket bucket; /* epoch 0: it has none */
     bool is_taken_over;                 /* The bucket has a claim of a later epoch. */
     bool lacks_owner;                   /* When the erasure began, no volume had won the prefix. */
+    bool has_won;                       /* Its `owner` object has been written, at any time. */
     bool is_erasing;                    /* Some node has seen that in the registry. */
     bool was_scheduled;                 /* likewise, even if the volume was undeleted since */
     size_t voters_min;                  /* the fewest that it has had */

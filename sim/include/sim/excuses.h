@@ -23,7 +23,6 @@ struct world;
     X(GROUP_FORGOTTEN, 1, "a member left a minted group commit whose verdict was forgotten")                 \
     X(FAILED_CHANGE_FROM_BACKUP, 1, "an older copy of a disk committed a change that had failed")            \
     X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
-    X(BUCKET_UNMOVABLE, 2, "a false upload could not be collected")                                          \
     X(BUCKET_NEVER_OWNED, 1, "the erasure of a volume that never won its prefix stayed pending")             \
     X(BUCKET_ERASURE_OVERTAKEN, 1, "a delayed request created metadata that an erasure had passed")          \
     X(BUCKET_EXPIRED_HISTORY, 1, "a recovery replayed a version whose data had expired")                     \

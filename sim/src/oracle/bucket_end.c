@@ -131,17 +131,45 @@ static struct sum sum_referenced(struct place place)
     return sum;
 }
 
-/* Whether a liar's object has a referenced content of which the bucket has no correct copy. The collector can neither
+/* Returns a referenced content in a liar's object of which the bucket has no correct copy, or NULL. The collector can neither
  * repack such an object, because the data fails its verification, nor delete it. */
-static bool is_unmovable(struct place place, const struct body *body)
+static const struct replica_content_id *find_spoiled(struct place place, const char *prefix)
 {
+    const struct world_bucket *bucket = place.world->options.bucket;
     const struct replica_volume *replica = oracle_replica(place.world, find_voter(place), place.volume);
-    for (size_t i = 0; body->is_false && replica != NULL && i < body->extents_n; i++)
-        if (is_referenced(place, &body->extents[i].content) &&
-            !oracle_bucket_is_located(place.world->options.bucket, place_watched(place)->data.bucket.address,
-                                      replica, &body->extents[i].content))
-            return true;
-    return false;
+
+    for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++) {
+        const struct body *body = bucket->objects[at].body;
+
+        for (size_t i = 0; body->is_false && replica != NULL && i < body->extents_n; i++)
+            if (is_referenced(place, &body->extents[i].content) &&
+                !oracle_bucket_is_located(bucket, place_watched(place)->data.bucket.address, replica,
+                                          &body->extents[i].content))
+                return &body->extents[i].content;
+    }
+    return NULL;
+}
+
+/* Repairs a lost file as a user would, by writing its bytes again on a node that does not lie. The caller tries again after a failure. */
+static void write_again(struct place place, struct replica_content_id content)
+{
+    const struct world_bucket *bucket = place.world->options.bucket;
+    const size_t node = find_voter(place);
+    struct gossip_peer_request closing = {.kind = GOSSIP_PEER_VIEW_CLOSE};
+    const uint8_t *bytes = NULL;
+    char path[32];
+
+    for (size_t i = 0; i < bucket->worlds_n && bytes == NULL; i++)
+        bytes = oracle_written_as(bucket->worlds[i], &content);
+    if (bytes == NULL || world_view_open(place.world, node, &place_watched(place)->id, &closing.view) != 0)
+        return;
+
+    snprintf(path, sizeof path, "again-%zu", place.world->calls_n);
+    if (world_edit_put(place.world, node, &closing.view, path, bytes, (size_t)content.length) == 0)
+        (void)world_view_commit(place.world, node, &closing.view);
+    if (world_node_is_up(place.world, node))
+        (void)world_call_wait(place.world, world_call_request(place.world, node, &closing));
+    (void)ask_voter(place, GOSSIP_BUCKET_FLUSH);
 }
 
 /* Indexes count on neither side, because the files of a simulation are tiny. */
@@ -154,8 +182,6 @@ static const char *why_too_large(struct place place)
     snprintf(prefix, sizeof prefix, "%s/" REPLICA_CATALOG_DATA, place_watched(place)->data.bucket.address);
     for (size_t at = objects_seek(bucket, prefix); objects_has_prefix(bucket, at, prefix); at++) {
         const struct body *body = bucket->objects[at].body;
-        if (oracle_excuse(place.world, WORLD_EXCUSE_BUCKET_UNMOVABLE, is_unmovable(place, body)))
-            continue;
         for (size_t i = 0; i < body->extents_n; i++)
             stored += replica_extent_size(&body->extents[i]);
     }
@@ -164,6 +190,12 @@ static const char *why_too_large(struct place place)
                 (unsigned long long)stored, (unsigned long long)referenced.bytes);
     if (stored * 100 <= referenced.bytes * (100 + GARBAGE_PERCENT))
         return NULL;
+
+    const struct replica_content_id *spoiled = find_spoiled(place, prefix);
+    if (spoiled != NULL) {
+        write_again(place, *spoiled);
+        return "a false upload cannot be collected";
+    }
     return referenced.has_need ? "need records keep its garbage" : "it has too much garbage";
 }
 

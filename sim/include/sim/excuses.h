@@ -1,7 +1,8 @@
 /* excuses: the cases in which an oracle accepts what it would otherwise report, because a fault explains it.
  *
  * An excuse that applies often hides defects. So the oracles count each one, and `remora-sim check --rates` fails if more
- * seeds need it than its limit allows. */
+ * seeds need it than its limit allows. Add none if the simulator can repeat the step after the fault instead
+ * (docs/internals/simulation.md, "Oracles"). */
 #ifndef SIM_EXCUSES_H
 #define SIM_EXCUSES_H
 
@@ -24,7 +25,7 @@ struct world;
     X(FAILED_CHANGE_FROM_BACKUP, 1, "an older copy of a disk committed a change that had failed")            \
     X(BUCKET_LIE, 5, "data was missing from the bucket after a false upload")                                \
     X(BUCKET_NEVER_OWNED, 1, "the erasure of a volume that never won its prefix stayed pending")             \
-    X(BUCKET_ERASURE_OVERTAKEN, 1, "a delayed request created metadata that an erasure had passed")          \
+    X(BUCKET_ERASURE_OVERTAKEN, 1, "a delayed request created metadata after an erasure's last scan")        \
     X(BUCKET_EXPIRED_HISTORY, 1, "a recovery replayed a version whose data had expired")                     \
     X(BUCKET_DROPPED_BY_FAULT, 1, "a voter lost unverified data at a restart or by a fault")                 \
     X(BUCKET_UPLOAD_REPEATED, 1, "an object was uploaded twice after a commit had timed out")                \

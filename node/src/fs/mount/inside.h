@@ -188,6 +188,7 @@ struct node_mounts {
     struct mount_wanted *wanted; /* wanted.c */
     struct node_timer *tick, *follow_timer;
     uint64_t follow_at_ms; /* when follow_timer expires */
+    size_t follow_next;    /* the position in `all` at which follow_timer continues */
     size_t inodes_most;    /* of all mounts, since memory was last given back */
     struct node_job trim;
     struct replica_view_writes_hook writes_hook;

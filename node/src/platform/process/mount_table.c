@@ -179,6 +179,27 @@ bool mount_table_has_device(const struct mount_table *table, dev_t device)
     return false;
 }
 
+bool mount_table_has_idle_automount(const struct mount_table *table, const char *path)
+{
+    const struct mount_table_entry *top = mount_table_find_path(table, path);
+
+    return top != NULL && strcmp(top->type, "autofs") == 0;
+}
+
+bool mount_table_has_in_volume(const struct mount_table *table, const char *path)
+{
+    MOUNT_TABLE_EACH (mount, table) {
+        const size_t n = strlen(mount->path);
+        const bool is_within = strncmp(path, mount->path, n) == 0 && (path[n] == '\0' || path[n] == '/');
+
+        /* gVisor lists every FUSE mount without its subtype. */
+        const bool may_be_volume = strcmp(path, mount->path) == 0 && strcmp(mount->type, "fuse") == 0;
+        if (may_be_volume || (is_within && mount_table_is_volume(mount)))
+            return true;
+    }
+    return false;
+}
+
 dev_t mount_table_find_device(const char *path)
 {
     struct mount_table table;

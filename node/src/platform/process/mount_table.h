@@ -46,6 +46,10 @@ const struct mount_table_entry *mount_table_find_path(const struct mount_table *
 const struct mount_table_entry *mount_table_find_volume(const struct mount_table *table, const char *path);
 /* Whether the file system is mounted at any path. */
 bool mount_table_has_device(const struct mount_table *table, dev_t device);
+/* Whether opening the path would make an automounter mount something there. */
+bool mount_table_has_idle_automount(const struct mount_table *table, const char *path);
+/* Whether the path is, or lies in, the mount of a volume. */
+bool mount_table_has_in_volume(const struct mount_table *table, const char *path);
 /* The device of the topmost volume at the path in the caller's table, or 0. */
 dev_t mount_table_find_device(const char *path);
 

@@ -1,9 +1,9 @@
 #include "fs/mount/life/hidden.h"
-#include "fs/mount/life/point.h"
 #include "fs/mount/life/seal.h"
 #include "fs/mount/mount.h"
 
 #include "platform/process/log.h"
+#include "platform/process/mount_table.h"
 #include "replica/plural.h"
 
 #include <dirent.h>
@@ -219,7 +219,8 @@ static void report_left_behind(const char *data, const char *path, mount_hidden_
         found(context, path, finding.text, true);
 }
 
-static void each_recorded(const char *data, mount_hidden_fn found, void *context)
+static void each_recorded(const char *data, const struct mount_table *table, mount_hidden_fn found,
+                          void *context)
 {
     const struct dirent *entry;
     struct finding finding;
@@ -233,16 +234,17 @@ static void each_recorded(const char *data, mount_hidden_fn found, void *context
         if (!read_finding(dirfd(records), entry->d_name, &finding))
             continue;
 
-        if (mount_point_is_listed(finding.path))
+        if (mount_table_find_path(table, finding.path) != NULL)
             found(context, finding.path, finding.text, finding.is_misplaced != 0);
-        else if (finding.is_misplaced != 0 && !mount_point_is_in_volume(finding.path))
+        else if (finding.is_misplaced != 0 && !mount_table_has_in_volume(table, finding.path))
             report_left_behind(data, finding.path, found, context);
     }
     closedir(records);
 }
 
 /* remembered.c writes this list. */
-static void each_remembered(const char *data, mount_hidden_fn found, void *context)
+static void each_remembered(const char *data, const struct mount_table *table, mount_hidden_fn found,
+                            void *context)
 {
     char name[PATH_MAX], *path = NULL;
     struct finding finding;
@@ -253,7 +255,7 @@ static void each_remembered(const char *data, mount_hidden_fn found, void *conte
     if (paths == NULL)
         return;
     while (getdelim(&path, &size, '\0', paths) > 0) {
-        if (mount_point_is_listed(path) || mount_point_is_in_volume(path))
+        if (mount_table_find_path(table, path) != NULL || mount_table_has_in_volume(table, path))
             continue;
 
         const int directory = mount_hidden_open(path);
@@ -271,6 +273,10 @@ static void each_remembered(const char *data, mount_hidden_fn found, void *conte
 
 void mount_hidden_each(const char *data, mount_hidden_fn found, void *context)
 {
-    each_recorded(data, found, context);
-    each_remembered(data, found, context);
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
+    each_recorded(data, &table, found, context);
+    each_remembered(data, &table, found, context);
+    mount_table_close(&table);
 }

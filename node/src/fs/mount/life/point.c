@@ -148,8 +148,7 @@ bool mount_point_is_idle_automount(const char *path)
     struct mount_table table;
 
     (void)mount_table_read(0, &table);
-    const struct mount_table_entry *top = mount_table_find_path(&table, path);
-    const bool is_idle = top != NULL && strcmp(top->type, "autofs") == 0;
+    const bool is_idle = mount_table_has_idle_automount(&table, path);
 
     mount_table_close(&table);
     return is_idle;
@@ -158,17 +157,9 @@ bool mount_point_is_idle_automount(const char *path)
 bool mount_point_is_in_volume(const char *path)
 {
     struct mount_table table;
-    bool is_found = false;
 
     (void)mount_table_read(0, &table);
-    MOUNT_TABLE_EACH (mount, &table) {
-        const size_t n = strlen(mount->path);
-        const bool is_within = strncmp(path, mount->path, n) == 0 && (path[n] == '\0' || path[n] == '/');
-
-        /* gVisor lists every FUSE mount without its subtype. */
-        const bool may_be_volume = strcmp(path, mount->path) == 0 && strcmp(mount->type, "fuse") == 0;
-        is_found |= may_be_volume || (is_within && mount_table_is_volume(mount));
-    }
+    const bool is_found = mount_table_has_in_volume(&table, path);
 
     mount_table_close(&table);
     return is_found;

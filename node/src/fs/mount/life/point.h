@@ -27,7 +27,8 @@ enum mount_point_state {
 enum mount_point_state mount_point_settle(const char *path, uint32_t timeout_ms);
 /* Whether a node that is gone has left its mount at path. It blocks while the mount is silent. */
 bool mount_point_is_dead(const char *path);
-/* Whether anything is mounted at path, as the kernel lists it: no file system is asked. */
+/* Whether anything is mounted at path, as the kernel lists it: no file system is asked. Each call reads the
+ * whole mount table, so a loop over mounts must read it once instead (process/mount_table.h). */
 bool mount_point_is_listed(const char *path);
 /* Whether opening the path would make an automounter mount something there; likewise. */
 bool mount_point_is_idle_automount(const char *path);

@@ -1,5 +1,6 @@
 #include "fs/mount/life/served.h"
-#include "fs/mount/life/point.h"
+
+#include "platform/process/mount_table.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -82,12 +83,17 @@ void mount_served_each(const char *data, void (*found)(void *context, const char
 {
     char list[PATH_MAX], *entry = NULL;
     FILE *file = fopen(path_of_list(data, list), "re");
+    struct mount_table table;
     size_t size = 0;
     if (file == NULL)
         return;
+
+    (void)mount_table_read(0, &table);
     while (read_entry(file, &entry, &size))
-        if (mount_point_is_listed(entry))
+        if (mount_table_find_path(&table, entry) != NULL)
             found(context, entry);
+
+    mount_table_close(&table);
     free(entry);
     fclose(file);
 }

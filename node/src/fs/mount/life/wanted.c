@@ -11,6 +11,7 @@
 #include "platform/config/config.h"
 #include "platform/config/mount_words.h"
 #include "platform/process/log.h"
+#include "platform/process/mount_table.h"
 #include "replica/error.h"
 #include "replica/list.h"
 
@@ -513,7 +514,10 @@ static int add_left(struct mount_wanted *all)
     const char *data = node_get_config(all->mounts->node)->data;
     size_t n;
     char *remembered = mount_remembered_read(all->mounts, &n);
+    struct mount_table table;
     int rv = 0;
+
+    (void)mount_table_read(0, &table);
     for (size_t i = 0; i < replica_view_table_count(views) && rv == 0; i++) {
         const struct replica_view_info *info = replica_view_info(replica_view_table_at(views, i));
         const char *path = mount_stored_path(info->options.label);
@@ -532,9 +536,12 @@ static int add_left(struct mount_wanted *all)
         }
         wanted->view = info->options.id;
         wanted->is_of_other_user = info->options.uid != 0 && info->options.uid != geteuid();
-        wanted->was_mounted = mount_point_is_listed(path) || (mount_remembered_has(remembered, n, path) &&
-                                                              !mount_served_was_left(data, path));
+        wanted->was_mounted =
+            mount_table_find_path(&table, path) != NULL ||
+            (mount_remembered_has(remembered, n, path) && !mount_served_was_left(data, path));
     }
+
+    mount_table_close(&table);
     free(remembered);
     return rv;
 }

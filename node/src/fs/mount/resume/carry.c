@@ -29,6 +29,7 @@
 #include "fs/mountd/stuck.h"
 #include "platform/config/config.h"
 #include "platform/process/log.h"
+#include "platform/process/mount_table.h"
 #include "platform/process/thread.h"
 #include "replica/error.h"
 #include "replica/list.h"
@@ -203,7 +204,8 @@ static int check_wanted(const struct node_mount *mount, int fuse)
 }
 
 /* Takes the journal's descriptors, and the FUSE descriptor if it returns a mount. */
-static struct node_mount *restore_held(struct node_mounts *mounts, const struct mountd_held *held)
+static struct node_mount *restore_held(struct node_mounts *mounts, const struct mount_table *table,
+                                       const struct mountd_held *held)
 {
     struct node_mount *mount = held->state_n == MOUNT_JOURNAL_FILES ? add_for_view(mounts, &held->id) : NULL;
     int rv;
@@ -214,7 +216,7 @@ static struct node_mount *restore_held(struct node_mounts *mounts, const struct 
     }
     rv = mount_state_restore(mount, held->state, mounts->ticket);
     if (!mount->saved.is_foreign && !mount->outlives_path)
-        mount->is_displaced = !mount_point_is_listed(mount->path);
+        mount->is_displaced = mount_table_find_path(table, mount->path) == NULL;
     if (rv == 0)
         rv = check_wanted(mount, held->fuse);
     if (rv == 0)
@@ -227,9 +229,10 @@ static struct node_mount *restore_held(struct node_mounts *mounts, const struct 
     return NULL;
 }
 
-static void take_over(struct node_mounts *mounts, const struct mountd_held *held, bool has_holder)
+static void take_over(struct node_mounts *mounts, const struct mount_table *table,
+                      const struct mountd_held *held, bool has_holder)
 {
-    struct node_mount *mount = restore_held(mounts, held);
+    struct node_mount *mount = restore_held(mounts, table, held);
     if (mount == NULL) {
         close(held->fuse);
         if (has_holder)
@@ -248,13 +251,18 @@ static void take_over(struct node_mounts *mounts, const struct mountd_held *held
 void mount_carry_restore(struct node_mounts *mounts)
 {
     struct mountd_held held;
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
     REPLICA_LIST_EACH (struct carried, taken, &carried, link) {
         replica_list_remove(&carried, &taken->link);
-        take_over(mounts, &taken->held, taken->has_holder);
+        take_over(mounts, &table, &taken->held, taken->has_holder);
         free(taken);
     }
     while (mountd_client_take(&held))
-        take_over(mounts, &held, true);
+        take_over(mounts, &table, &held, true);
+    mount_table_close(&table);
+
     mount_remembered_note_served(mounts);
 }
 

@@ -341,7 +341,8 @@ static void on_news(void *context, int code, const uint8_t *result, size_t n, bo
     mount_follow_wake(mount);
 }
 
-static void advance(struct node_mount *mount, uint64_t now_ms)
+/* Returns whether a round or the filling has begun. */
+static bool advance(struct node_mount *mount, uint64_t now_ms)
 {
     const struct gossip_peer_request request = {.kind = GOSSIP_PEER_FOLLOW, .volume = mount->origin.volume};
     const struct replica_volume *volume = volume_of(mount);
@@ -355,7 +356,7 @@ static void advance(struct node_mount *mount, uint64_t now_ms)
         interrupt_filling(mount);
     if (follow->phase != FOLLOW_IDLE || volume == NULL || follow->is_held || mount_partial_is_ahead(mount) ||
         is_ahead_of_map(mount, volume))
-        return;
+        return false;
 
     const bool needs_round =
         is_behind(mount, volume) || (now_ms >= follow->grow_ms && mount_grow_is_due(mount));
@@ -363,25 +364,45 @@ static void advance(struct node_mount *mount, uint64_t now_ms)
     if (!needs_round)
         recover(mount);
     if (!needs_round && !needs_filling)
-        return;
+        return false;
 
-    if (now_ms < follow->next_ms)
+    if (now_ms < follow->next_ms) {
         wake_at(mount->mounts, follow->next_ms);
-    else if (needs_round)
+        return false;
+    }
+
+    if (needs_round)
         begin_round(mount, volume);
     else
         begin_filling(mount);
+    return true;
 }
 
+/* A round begins by reading its commits, which may take 10 ms. So only one mount begins in each step of the loop, and the
+ * next step continues behind it, lest a steady stream of commits starve the last mounts. */
 void mount_follow_run(void *context)
 {
     struct node_mounts *mounts = context;
     const uint64_t now_ms = node_now_ms();
+    const size_t first = mounts->follow_next;
+    size_t position = 0;
+
     mounts->follow_at_ms = UINT64_MAX;
-    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
-        if (!mounts->is_stopped && mount->options.follow != NODE_MOUNT_FOLLOW_OFF &&
-            mount->state == MOUNT_LIVE)
-            advance(mount, now_ms);
+    mounts->follow_next = 0;
+    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
+        if (position++ < first || mounts->is_stopped || mount->options.follow == NODE_MOUNT_FOLLOW_OFF ||
+            mount->state != MOUNT_LIVE)
+            continue;
+
+        if (advance(mount, now_ms)) {
+            mounts->follow_next = position;
+            break;
+        }
+    }
+
+    /* The mounts that were left out may be due, or may need the timer for later. */
+    if (first > 0 || mounts->follow_next > 0)
+        wake_at(mounts, 0);
 }
 
 void mount_follow_stop(struct node_mount *mount)

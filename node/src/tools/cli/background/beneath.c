@@ -24,6 +24,7 @@ struct survey {
     struct cli *cli;
     struct background_summary *summary;
     const char *data;
+    struct mount_table table;
     struct replica_buffer examined; /* paths, each with its NUL */
 };
 
@@ -71,9 +72,9 @@ static void examine(struct survey *survey, const char *path, int beneath, int64_
 }
 
 /* The path of a lent view may be that of another container, whereas a run locks its directory (run/enclosure.c). */
-static int open_place_of_run(const char *path)
+static int open_place_of_run(const struct survey *survey, const char *path)
 {
-    const int directory = cli_covered_open_plain(path);
+    const int directory = cli_covered_open_plain_in(&survey->table, path);
 
     if (directory < 0 || (flock(directory, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK))
         return directory;
@@ -91,9 +92,9 @@ static void examine_mount(struct survey *survey, const struct cli_value *mount)
         since_ms = INT64_MAX;
 
     if (cli_value_bool(mount, "lent"))
-        examine(survey, path, open_place_of_run(path), since_ms);
+        examine(survey, path, open_place_of_run(survey, path), since_ms);
     else
-        examine(survey, path, cli_covered_open(survey->cli, path), since_ms);
+        examine(survey, path, cli_covered_open(survey->cli, &survey->table, path), since_ms);
 }
 
 /* The node does not list the mounts that are absent, or that wait for it. */
@@ -105,8 +106,9 @@ static void examine_lines(struct survey *survey)
         if (is_examined(survey, line.path) || strcmp(line.socket, survey->cli->remora->path) != 0)
             continue;
 
-        const int plain = cli_covered_open_plain(line.path);
-        examine(survey, line.path, plain >= 0 ? plain : cli_covered_open(survey->cli, line.path), INT64_MAX);
+        const int plain = cli_covered_open_plain_in(&survey->table, line.path);
+        examine(survey, line.path,
+                plain >= 0 ? plain : cli_covered_open(survey->cli, &survey->table, line.path), INT64_MAX);
     }
 }
 
@@ -114,9 +116,11 @@ void background_beneath_add(struct cli *cli, struct background_summary *summary)
 {
     struct survey survey = {.cli = cli, .summary = summary, .data = cli_value_text(summary->info, "data")};
 
+    (void)mount_table_read(0, &survey.table);
     CLI_EACH (mount, summary->mounts, "mounts")
         examine_mount(&survey, mount);
     examine_lines(&survey);
+    mount_table_close(&survey.table);
 
     if (survey.data[0] != '\0')
         mount_hidden_each(survey.data, add_finding, &survey);

@@ -11,6 +11,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define ABSENT_MS 2000 /* A node has no socket while it reopens its store. */
@@ -19,6 +20,7 @@ struct stop {
     struct cli *cli;
     pid_t pid;
     struct cli_value *mounts;
+    struct cli_users_mount *users; /* one for each mount */
     struct background_stranded stranded;
 };
 
@@ -52,6 +54,31 @@ static const struct cli_value *find_mount_of(const struct stop *stop, const stru
     return NULL;
 }
 
+static int find_users(struct stop *stop)
+{
+    size_t n = 0;
+
+    stop->users = calloc(cli_value_count(stop->mounts, "mounts") + 1, sizeof *stop->users);
+    if (stop->users == NULL)
+        return cli_no_memory();
+
+    CLI_EACH (mount, stop->mounts, "mounts")
+        stop->users[n++] = cli_users_describe(mount);
+    cli_users_find_all(stop->users, n, stop->pid);
+    return 0;
+}
+
+/* Returns "" if none was found. */
+static const char *name_user(const struct stop *stop, const struct cli_value *mount)
+{
+    size_t i = 0;
+
+    for (const struct cli_value *other = cli_value_first(stop->mounts, "mounts"); other != mount;
+         other = other->next)
+        i++;
+    return stop->users[i].user;
+}
+
 static int check_unused(struct stop *stop, const struct cli_value *view)
 {
     const struct cli_value *mount = find_mount_of(stop, view);
@@ -64,11 +91,11 @@ static int check_unused(struct stop *stop, const struct cli_value *view)
                                cli_value_bool(mount, "referenced");
 
     const char *path = cli_value_text(mount, "path");
-    char user[CLI_USER_SIZE] = "a running program";
-    if (!cli_users_find(mount, stop->pid, user) && !is_of_program)
+    const char *user = name_user(stop, mount);
+    if (user[0] == '\0' && !is_of_program)
         return 0;
     return cli_fail(CLI_BUSY, "the mount of %s at %s is in use by %s", cli_value_text(mount, "volume"), path,
-                    user);
+                    user[0] != '\0' ? user : "a running program");
 }
 
 static unsigned long long count_changes(const struct cli_value *view)
@@ -130,6 +157,10 @@ static int check_and_commit(struct stop *stop, const char *socket)
     if (code != 0)
         return code;
 
+    code = find_users(stop);
+    if (code != 0)
+        return code;
+
     code = visit_views(stop, check_unused);
     if (code != 0)
         return code;
@@ -176,6 +207,7 @@ int background_stop(struct cli *cli, pid_t pid, const char *socket, bool force)
     int code = force ? 0 : check_and_commit(&stop, socket);
     cli_progress_hide(&cli->progress);
     cli_value_destroy(&stop.mounts);
+    free(stop.users);
     cli_disconnect(cli);
     if (code != 0)
         return cli_fail(code, "the node keeps running; `remora down --force` stops it anyway");

@@ -4,17 +4,27 @@
 #include "client/socket_path.h"
 #include "fs/mount/life/hidden.h"
 #include "fs/mount/life/point.h"
-#include "platform/process/mount_table.h"
 #include "platform/process/syscalls.h"
 
 #include <dirent.h>
 #include <string.h>
 
-int cli_covered_open_plain(const char *path)
+int cli_covered_open_plain_in(const struct mount_table *table, const char *path)
 {
-    if (mount_point_is_in_volume(path) || mount_point_is_idle_automount(path))
+    if (mount_table_has_in_volume(table, path) || mount_table_has_idle_automount(table, path))
         return -1;
     return open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+}
+
+int cli_covered_open_plain(const char *path)
+{
+    struct mount_table table;
+
+    (void)mount_table_read(0, &table);
+    const int directory = cli_covered_open_plain_in(&table, path);
+
+    mount_table_close(&table);
+    return directory;
 }
 
 bool cli_covered_has_files(const char *path)
@@ -45,29 +55,24 @@ bool cli_covered_is_empty(const char *path)
 }
 
 /* Whether the volume lies on a plain directory, and not on the root of another mount. */
-static bool is_only_mount(const char *path)
+static bool is_only_mount(const struct mount_table *table, const char *path)
 {
-    struct mount_table table;
     size_t n = 0;
 
-    (void)mount_table_read(0, &table);
-    MOUNT_TABLE_EACH (mount, &table)
+    MOUNT_TABLE_EACH (mount, table)
         if (strcmp(mount->path, path) == 0)
             n++;
-
-    const bool is_only = n == 1 && mount_table_find_volume(&table, path) != NULL;
-    mount_table_close(&table);
-    return is_only;
+    return n == 1 && mount_table_find_volume(table, path) != NULL;
 }
 
 /* A copy of the parent's mount lacks the mounts below it, unless it is recursive (open_tree(2)). */
-static int open_in_copy(const char *path)
+static int open_in_copy(const struct mount_table *table, const char *path)
 {
     const char *name = strrchr(path, '/') + 1;
     char parent[PATH_MAX];
 
     snprintf(parent, sizeof parent, "%.*s", (int)(name - path), path);
-    if (mount_point_is_in_volume(parent))
+    if (mount_table_has_in_volume(table, parent))
         return -1;
 
     const int copy = syscalls_clone_tree(AT_FDCWD, parent, 0);
@@ -90,10 +95,10 @@ static int open_through_node(struct cli *cli, const char *path)
     return directory;
 }
 
-int cli_covered_open(struct cli *cli, const char *path)
+int cli_covered_open(struct cli *cli, const struct mount_table *table, const char *path)
 {
     if (geteuid() == 0)
-        return is_only_mount(path) ? open_in_copy(path) : -1;
+        return is_only_mount(table, path) ? open_in_copy(table, path) : -1;
 
     /* The machine's node would refuse, and record that in its audit log. */
     return socket_path_is_shared(cli->remora->path) ? -1 : open_through_node(cli, path);

@@ -15,11 +15,11 @@
 
 #define PROC_PATH_SIZE (64 + NAME_MAX)
 
-/* A container sees a mount under another path, but with the same device. */
 struct search {
-    dev_t device;
+    struct cli_users_mount *mounts;
+    size_t n;
+    size_t unused_n;        /* The search ends when each mount has a user. */
     struct mount_table own; /* the caller's mounts */
-    bool seeks_containers;
     ino_t own_namespace, node_namespace;
 };
 
@@ -31,55 +31,78 @@ static FILE *open_file(pid_t pid, const char *name)
     return fopen(path, "re");
 }
 
+static void name_process(pid_t pid, const char *place, char ret_user[CLI_USER_SIZE])
+{
+    char name[32] = "a program";
+
+    FILE *comm = open_file(pid, "comm");
+    if (comm != NULL) {
+        (void)!fgets(name, sizeof name, comm);
+        fclose(comm);
+    }
+    snprintf(ret_user, CLI_USER_SIZE, "%.*s (process %d)%s", (int)strcspn(name, "\n"), name, (int)pid, place);
+}
+
+static bool is_sought(const struct cli_users_mount *mount)
+{
+    return mount->device != 0 && mount->user[0] == '\0';
+}
+
+/* A container sees a mount under another path, but with the same device. */
+static void note_use(struct search *search, dev_t device, pid_t pid, const char *place)
+{
+    for (size_t i = 0; i < search->n; i++) {
+        if (search->mounts[i].device == device && is_sought(&search->mounts[i])) {
+            name_process(pid, place, search->mounts[i].user);
+            search->unused_n--;
+        }
+    }
+}
+
 /* Open files */
 
-static bool links_into(const struct search *search, pid_t pid, const char *directory, const char *link)
+static void search_link(struct search *search, pid_t pid, const char *directory, const char *link)
 {
     char path[PROC_PATH_SIZE];
 
     snprintf(path, sizeof path, "/proc/%d/%s/%s", (int)pid, directory, link);
-    return mount_point_find_device(path) == search->device;
+    note_use(search, mount_point_find_device(path), pid, "");
 }
 
-static bool works_in(const struct search *search, pid_t pid)
+static void search_descriptors(struct search *search, pid_t pid)
 {
     char path[PROC_PATH_SIZE];
 
     snprintf(path, sizeof path, "/proc/%d/fd", (int)pid);
     DIR *descriptors = opendir(path);
     if (descriptors == NULL)
-        return false;
+        return;
 
-    const struct dirent *entry;
-    bool is_found = links_into(search, pid, ".", "cwd");
-    while (!is_found && (entry = readdir(descriptors)) != NULL)
-        is_found = links_into(search, pid, "fd", entry->d_name);
-
+    search_link(search, pid, ".", "cwd");
+    for (const struct dirent *entry; (entry = readdir(descriptors)) != NULL;)
+        search_link(search, pid, "fd", entry->d_name);
     closedir(descriptors);
-    return is_found;
 }
 
 /* Model servers map their weights, and then close the files. */
-static bool maps_from(const struct search *search, pid_t pid)
+static void search_mappings(struct search *search, pid_t pid)
 {
     char *line = NULL;
     size_t size = 0;
-    bool is_found = false;
 
     FILE *maps = open_file(pid, "maps");
     if (maps == NULL)
-        return false;
+        return;
 
-    while (!is_found && getline(&line, &size, maps) > 0) {
+    while (getline(&line, &size, maps) > 0) {
         unsigned major_number, minor_number;
         /* NOLINTNEXTLINE(cert-err34-c): the kernel writes these numbers. */
         if (sscanf(line, "%*s %*s %*s %x:%x", &major_number, &minor_number) == 2)
-            is_found = makedev(major_number, minor_number) == search->device;
+            note_use(search, makedev(major_number, minor_number), pid, "");
     }
 
     free(line);
     fclose(maps);
-    return is_found;
 }
 
 /* Other namespaces */
@@ -161,23 +184,16 @@ static enum hold classify(const struct search *search, const struct mount_table 
     return HOLD_BIND;
 }
 
-/* A job that cannot recover from the end of the mount counts even while it has no file open there. */
-static enum hold find_hold(const struct search *search, pid_t pid)
+static enum hold find_hold(const struct search *search, const struct mount_table *table, ino_t namespace,
+                           dev_t device)
 {
-    const ino_t namespace = find_namespace(pid);
-    struct mount_table table;
     enum hold hold = HOLD_NONE;
 
-    if (namespace == 0 || namespace == search->own_namespace || namespace == search->node_namespace)
-        return HOLD_NONE;
-
-    (void)mount_table_read(pid, &table);
-    MOUNT_TABLE_EACH (mount, &table) {
-        const enum hold found = mount->device == search->device ? classify(search, &table, mount) : HOLD_NONE;
+    MOUNT_TABLE_EACH (mount, table) {
+        const enum hold found = mount->device == device ? classify(search, table, mount) : HOLD_NONE;
         if (found > hold)
             hold = found;
     }
-    mount_table_close(&table);
 
     /* The caller may itself be in a job, to which the host's mount looks like a copy. */
     if (hold == HOLD_PRIVATE_COPY && namespace == find_namespace(1))
@@ -185,23 +201,34 @@ static enum hold find_hold(const struct search *search, pid_t pid)
     return hold;
 }
 
-/* The search */
+static const char *const PLACES[] = {
+    [HOLD_PRIVATE_COPY] = ", which has a private copy of it", [HOLD_BIND] = " in a container"};
 
-static const char *const PLACES[] = {[HOLD_NONE] = "",
-                                     [HOLD_PRIVATE_COPY] = ", which has a private copy of it",
-                                     [HOLD_BIND] = " in a container"};
-
-static void name_process(pid_t pid, const char *place, char ret_user[CLI_USER_SIZE])
+/* A job that cannot recover from the end of the mount counts even while it has no file open there. */
+static void search_namespace(struct search *search, pid_t pid)
 {
-    char name[32] = "a program";
+    const ino_t namespace = find_namespace(pid);
+    struct mount_table table;
 
-    FILE *comm = open_file(pid, "comm");
-    if (comm != NULL) {
-        (void)!fgets(name, sizeof name, comm);
-        fclose(comm);
+    if (namespace == 0 || namespace == search->own_namespace || namespace == search->node_namespace)
+        return;
+
+    (void)mount_table_read(pid, &table);
+    for (size_t i = 0; i < search->n; i++) {
+        const struct cli_users_mount *mount = &search->mounts[i];
+
+        /* The namespace of a run is no container, so only its open files count. */
+        if (!is_sought(mount) || mount->is_lent)
+            continue;
+
+        const enum hold hold = find_hold(search, &table, namespace, mount->device);
+        if (hold != HOLD_NONE)
+            note_use(search, mount->device, pid, PLACES[hold]);
     }
-    snprintf(ret_user, CLI_USER_SIZE, "%.*s (process %d)%s", (int)strcspn(name, "\n"), name, (int)pid, place);
+    mount_table_close(&table);
 }
+
+/* The search */
 
 /* Returns 0 after the last one. */
 static pid_t next_process(DIR *processes)
@@ -214,43 +241,50 @@ static pid_t next_process(DIR *processes)
     return 0;
 }
 
-static bool search_processes(const struct search *search, pid_t node, char ret_user[CLI_USER_SIZE])
+struct cli_users_mount cli_users_describe(const struct cli_value *mount)
 {
+    return (struct cli_users_mount){.device = (dev_t)cli_value_number(mount, "device"),
+                                    .is_lent = cli_value_bool(mount, "lent")};
+}
+
+void cli_users_find_all(struct cli_users_mount *mounts, size_t n, pid_t node)
+{
+    struct search search = {.mounts = mounts,
+                            .n = n,
+                            .own_namespace = find_namespace(getpid()),
+                            .node_namespace = find_namespace(node)};
+
     DIR *processes = opendir("/proc");
     if (processes == NULL)
-        return false;
+        return;
 
-    bool is_found = false;
-    for (pid_t pid; !is_found && (pid = next_process(processes)) != 0;) {
+    for (size_t i = 0; i < n; i++)
+        search.unused_n += is_sought(&mounts[i]);
+
+    (void)mount_table_read(0, &search.own);
+    for (pid_t pid; search.unused_n > 0 && (pid = next_process(processes)) != 0;) {
         if (pid == node)
             continue;
 
-        const enum hold hold = search->seeks_containers ? find_hold(search, pid) : HOLD_NONE;
-        is_found = hold != HOLD_NONE || works_in(search, pid) || maps_from(search, pid);
-        if (is_found)
-            name_process(pid, PLACES[hold], ret_user);
+        search_namespace(&search, pid);
+        search_descriptors(&search, pid);
+        search_mappings(&search, pid);
     }
 
+    mount_table_close(&search.own);
     closedir(processes);
-    return is_found;
 }
 
 bool cli_users_find(const struct cli_value *mount, pid_t node, char ret_user[CLI_USER_SIZE])
 {
-    struct search search = {.device = (dev_t)cli_value_number(mount, "device"),
-                            .own_namespace = find_namespace(getpid()),
-                            .node_namespace = find_namespace(node)};
+    struct cli_users_mount sought = cli_users_describe(mount);
 
-    if (search.device == 0)
+    cli_users_find_all(&sought, 1, node);
+    if (sought.user[0] == '\0')
         return false;
 
-    /* The namespace of a run is no container, so only its open files count. */
-    search.seeks_containers = !cli_value_bool(mount, "lent");
-
-    (void)mount_table_read(0, &search.own);
-    const bool is_found = search_processes(&search, node, ret_user);
-    mount_table_close(&search.own);
-    return is_found;
+    memcpy(ret_user, sought.user, CLI_USER_SIZE);
+    return true;
 }
 
 /* After a stop */

@@ -117,7 +117,7 @@ static int start_with_store(struct node *node, struct parts *parts, char **ret_m
 static bool next_serving_mount(void *node, size_t *cursor, struct followers_mount *ret_mount)
 {
     struct node_mount_info mount;
-    while (node_mounts_at(node_get_mounts(node), (*cursor)++, &mount)) {
+    while (node_mounts_next(node_get_mounts(node), cursor, &mount)) {
         const struct replica_volume *volume = gossip_peer_volume(node_get_peer(node), &mount.volume);
         if (mount.options->follow == NODE_MOUNT_FOLLOW_OFF && mount_options_publishes(mount.options))
             continue;

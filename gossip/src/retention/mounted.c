@@ -27,6 +27,7 @@ struct replaced_files {
 
 struct mounted_view {
     struct replica_link link;
+    struct replica_slot slot;
     struct replica_id id, volume;
     uint64_t snapshot, purges_n; /* as of the last review */
     uint32_t patience_s;
@@ -58,6 +59,7 @@ static void remove_entry(struct retention_mounted *mounted, struct mounted_view 
 {
     forget_files(entry);
     replica_list_remove(&mounted->views, &entry->link);
+    replica_table_remove(&mounted->by_id, &entry->slot);
     free(entry);
 }
 
@@ -79,7 +81,9 @@ static uint64_t search_period_ms(const struct gossip_retention *retention,
 static struct mounted_view *find_or_add_entry(struct retention_mounted *mounted,
                                               const struct replica_view_options *options)
 {
-    REPLICA_LIST_EACH (struct mounted_view, entry, &mounted->views, link)
+    const uint64_t hash = replica_table_hash(0, &options->id, sizeof options->id);
+
+    REPLICA_TABLE_MATCHES (struct mounted_view, entry, &mounted->by_id, slot, hash)
         if (replica_id_equal(&entry->id, &options->id))
             return entry;
 
@@ -88,6 +92,10 @@ static struct mounted_view *find_or_add_entry(struct retention_mounted *mounted,
         return NULL;
     *entry =
         (struct mounted_view){.id = options->id, .volume = options->volume, .snapshot = options->snapshot};
+    if (replica_table_add(&mounted->by_id, &entry->slot, hash) != 0) {
+        free(entry);
+        return NULL;
+    }
     replica_list_append(&mounted->views, &entry->link);
     return entry;
 }
@@ -279,4 +287,5 @@ void retention_mounted_close(struct retention_mounted *mounted)
 {
     REPLICA_LIST_EACH (struct mounted_view, entry, &mounted->views, link)
         remove_entry(mounted, entry);
+    replica_table_close(&mounted->by_id);
 }

@@ -12,6 +12,7 @@
 #include "gossip/open_file.h"
 #include "gossip/step.h"
 #include "replica/list.h"
+#include "replica/table.h"
 
 struct gossip_retention;
 
@@ -19,6 +20,7 @@ struct retention_mounted {
     gossip_open_mounted_fn *is_mounted; /* NULL: no view is. */
     void *context;
     struct replica_list views;
+    struct replica_table by_id;  /* the same entries */
     uint64_t review_ms, step_ms; /* when the list is next compared with the mounts, and a search goes on */
 };
 

@@ -184,8 +184,10 @@ struct mount_saved {
 
 struct node_mounts {
     struct node *node;
-    struct replica_list all;
-    struct mount_wanted *wanted; /* wanted.c */
+    struct replica_list all;      /* newest first */
+    struct replica_table by_view; /* the same mounts */
+    uint64_t added;               /* mounts so far */
+    struct mount_wanted *wanted;  /* wanted.c */
     struct node_timer *tick, *follow_timer;
     uint64_t follow_at_ms; /* when follow_timer expires */
     size_t follow_next;    /* the position in `all` at which follow_timer continues */
@@ -214,6 +216,8 @@ struct node_mounts {
 struct node_mount {
     struct node_mounts *mounts;
     struct replica_link link;
+    struct replica_slot slot;
+    uint64_t serial; /* A newer mount has a higher one. */
     struct node *node;
     atomic_uint users; /* the list of mounts, and answers that come later: the last frees it */
     char path[NODE_MOUNT_PATH_MAX + 1];
@@ -347,6 +351,8 @@ void mounts_let_go(struct node_mount *mount);
 /* All below: loop only. */
 void mounts_show_as_own(struct node_mount_options *options);
 struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_mount_request *request);
+/* Sets origin.view, by which the mount is found. */
+void mounts_set_view(struct node_mount *mount, const struct replica_id *view);
 void mounts_unlist(struct node_mount *mount); /* it is gone, but for answers that come later */
 struct replica_views *mounts_views(const struct node_mounts *mounts);
 /* What df shows of it. */

@@ -126,8 +126,9 @@ struct node_mount_info {
     uint64_t device;            /* its st_dev; 0: unknown */
     uint64_t since_ms;          /* the wall time at which this node began or resumed it */
 };
-/* Those that are mounted. False: there are no more. */
-bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info);
+/* Visits those that are mounted, newest first. *cursor starts at 0, and is valid only until a mount ends. False: there are
+ * no more. */
+bool node_mounts_next(const struct node_mounts *mounts, size_t *cursor, struct node_mount_info *ret_info);
 /* Whether the node is about to make a mount of its own accord. One that has failed, or has no volume, does not count. */
 bool node_mounts_are_pending(const struct node_mounts *mounts);
 /* source: the volume's name or URL. reason: of the last failure, or "". */

@@ -111,6 +111,11 @@ void mounts_show_as_own(struct node_mount_options *options)
         options->gid = getegid();
 }
 
+static uint64_t hash_view(const struct replica_id *view)
+{
+    return replica_table_hash(0, view, sizeof *view);
+}
+
 struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_mount_request *request)
 {
     const struct node_mount_options *options = &request->options;
@@ -141,7 +146,9 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     mount->origin.timeout_ms = mounts_read_timeout_ms(mount);
     if (volume != NULL)
         memcpy(mount->volume_name, volume->name, sizeof mount->volume_name);
-    if (mount_inodes_init(&mount->inodes) == 0) {
+    if (mount_inodes_init(&mount->inodes) == 0 &&
+        replica_table_add(&mounts->by_view, &mount->slot, hash_view(&mount->origin.view)) == 0) {
+        mount->serial = ++mounts->added;
         mount_holds_watch(mounts);
         replica_list_prepend(&mounts->all, &mount->link);
         node_descriptors_set_mounts(mounts->all.n);
@@ -152,11 +159,23 @@ struct node_mount *mounts_add_new(struct node_mounts *mounts, const struct node_
     return NULL;
 }
 
+void mounts_set_view(struct node_mount *mount, const struct replica_id *view)
+{
+    struct replica_table *by_view = &mount->mounts->by_view;
+
+    replica_table_remove(by_view, &mount->slot);
+    mount->origin.view = *view;
+
+    const int rv = replica_table_add(by_view, &mount->slot, hash_view(view));
+    assert(rv == 0); /* Only a table's first item needs memory. */
+}
+
 void mounts_unlist(struct node_mount *mount)
 {
     assert(mounts_is_on_loop(mount));
     assert(mount->state != MOUNT_GONE);
     replica_list_remove(&mount->mounts->all, &mount->link);
+    replica_table_remove(&mount->mounts->by_view, &mount->slot);
     node_descriptors_set_mounts(mount->mounts->all.n);
     mount_leftover_mark(mount);
     mount->state = MOUNT_GONE;
@@ -181,12 +200,25 @@ bool mounts_is_at(const struct node_mount *mount, const char *path)
     return !mount->is_lent && mount->state != MOUNT_DETACHED && strcmp(mount->path, path) == 0;
 }
 
+/* A view has two mounts while a new one takes it over from a detached one. The newer one counts. */
+static struct node_mount *find_newest(const struct node_mounts *mounts, const struct replica_id *view,
+                                      bool skips_detached)
+{
+    struct node_mount *newest = NULL;
+
+    REPLICA_TABLE_MATCHES (struct node_mount, mount, &mounts->by_view, slot, hash_view(view)) {
+        if (!replica_id_equal(&mount->origin.view, view) ||
+            (skips_detached && mount->state == MOUNT_DETACHED))
+            continue;
+        if (newest == NULL || mount->serial > newest->serial)
+            newest = mount;
+    }
+    return newest;
+}
+
 struct node_mount *mounts_find_view(const struct node_mounts *mounts, const struct replica_id *view)
 {
-    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link)
-        if (replica_id_equal(&mount->origin.view, view))
-            return mount;
-    return NULL;
+    return find_newest(mounts, view, false);
 }
 
 struct replica_views *mounts_views(const struct node_mounts *mounts)
@@ -199,11 +231,18 @@ bool mounts_view_is_idle(const struct replica_view_info *info)
     return info->options.mount.is_scratch || (info->dirty == 0 && info->commit == REPLICA_COMMIT_NONE);
 }
 
-bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info)
+bool node_mounts_next(const struct node_mounts *mounts, size_t *cursor, struct node_mount_info *ret_info)
 {
-    REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
-        if (mount->state != MOUNT_LIVE || index-- > 0)
+    /* The cursor is the address of the link that was visited last. */
+    const struct replica_link *last = (const struct replica_link *)(uintptr_t)*cursor;
+
+    for (struct replica_link *link = last == NULL ? mounts->all.first : last->next; link != NULL;
+         link = link->next) {
+        struct node_mount *mount = REPLICA_ITEM(link, struct node_mount, link);
+        if (mount->state != MOUNT_LIVE)
             continue;
+
+        *cursor = (uintptr_t)link;
         *ret_info = (struct node_mount_info){.path = mount->path,
                                              .view = mount->origin.view,
                                              .volume = mount->origin.volume,
@@ -222,10 +261,9 @@ bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_
 
 const char *node_mounts_path(const struct node_mounts *mounts, const struct replica_id *view)
 {
-    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
-        if (mount->state != MOUNT_DETACHED && replica_id_equal(&mount->origin.view, view))
-            return mount->path;
-    return NULL;
+    const struct node_mount *mount = find_newest(mounts, view, true);
+
+    return mount == NULL ? NULL : mount->path;
 }
 
 /* Answers to whoever asked */
@@ -562,6 +600,7 @@ void node_mounts_destroy(struct node_mounts **mounts)
             mount_point_clear_dead(mount->path);
         mounts_unlist(mount);
     }
+    replica_table_close(&gone->by_view);
     mount_refused_close(gone);
     mount_wanted_destroy(&gone->wanted);
     node_loop_timer_destroy(&gone->tick);

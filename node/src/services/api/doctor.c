@@ -327,7 +327,7 @@ static void look_at_rewrites(struct api_call *call, struct doctor_report *report
     char path[REPLICA_PATH_MAX + 1];
     struct node_mount_info mount;
 
-    for (size_t i = 0; node_mounts_at(mounts, i, &mount); i++) {
+    for (size_t cursor = 0; node_mounts_next(mounts, &cursor, &mount);) {
         const uint64_t ms = node_mounts_find_hold(mounts, &mount.view, path);
         if (ms < NODE_MOUNT_LONG_HOLD_MS || mount.options->manual)
             continue;

@@ -76,7 +76,7 @@ static void list_mounts(struct node *node, const struct fleet_question *question
     const struct gossip_peer *peer = node_get_peer(node);
     struct node_mount_info info;
 
-    for (size_t i = 0; node_mounts_at(node_get_mounts(node), i, &info); i++) {
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(node), &cursor, &info);) {
         const struct replica_view *view = replica_view_find(gossip_peer_views(peer), &info.view);
         struct replica_volume *replica = gossip_peer_volume(peer, &info.volume);
 

@@ -115,7 +115,7 @@ static bool has_mounted(struct api_call *call, const char *path)
     struct node_mount_info info;
     bool is_found = false;
 
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++) {
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &info);) {
         if (strcmp(info.path, path) != 0)
             continue;
         if (info.options->user != call->uid)
@@ -149,7 +149,7 @@ static bool is_private(const struct api_call *call, const struct replica_id *vie
 {
     struct node_mount_info info;
 
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++)
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &info);)
         if (replica_id_equal(&info.view, view))
             return info.options->is_private;
     return false;
@@ -435,7 +435,7 @@ static bool is_listed(struct api_call *call, const char *path)
 {
     struct node_mount_info info;
 
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++)
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &info);)
         if (strcmp(info.path, path) == 0)
             return true;
     return false;
@@ -498,7 +498,8 @@ void api_mount_open_covered(struct api_call *call)
         return;
     }
 
-    for (size_t i = 0; directory < 0 && node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++)
+    for (size_t cursor = 0;
+         directory < 0 && node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &info);)
         if (strcmp(info.path, path) == 0)
             directory = mountd_client_open_covered(&info.view);
     if (directory < 0) {
@@ -660,7 +661,7 @@ void api_mount_list(struct api_call *call)
 {
     const struct gossip_control *control = gossip_peer_control(api_peer(call));
     struct node_mount_info info;
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &info); i++) {
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &info);) {
         const struct gossip_volume *volume = gossip_control_volume(control, &info.volume);
         const struct replica_view *view = api_view(call, &info.view);
         const struct replica_volume *replica = gossip_peer_volume(api_peer(call), &info.volume);

@@ -204,7 +204,7 @@ static int find_mounts(struct api_call *call)
     if (!api_may(call, pending->volume, NODE_RIGHT_READ))
         return 0;
 
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api_node(call->api)), i, &mount); i++) {
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &mount);) {
         const struct replica_view *view = api_view(call, &mount.view);
         if (view == NULL || replica_id_equal(&mount.view, &except) ||
             !is_asked_for(call, replica_view_info(view)))

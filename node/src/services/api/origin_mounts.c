@@ -23,7 +23,7 @@ static void report_followers(struct node_api *api)
     struct node_mount_info mount;
     char path[REPLICA_PATH_MAX + 1];
 
-    for (size_t i = 0; node_mounts_at(node_get_mounts(api->node), i, &mount); i++) {
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api->node), &cursor, &mount);) {
         const struct node_mount_options *options = mount.options;
 
         if (options->follow == NODE_MOUNT_FOLLOW_OFF || options->version.kind != REPLICA_VIEW_LATEST)

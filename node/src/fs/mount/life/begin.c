@@ -324,10 +324,10 @@ static void open_view(struct node_mount *mount)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_VIEW_OPEN, .mode = GOSSIP_RELOAD_QUORUM};
     struct replica_view_options *options = &request.view_options;
-    if (getrandom(mount->origin.view.bytes, REPLICA_ID_SIZE, 0) != REPLICA_ID_SIZE)
+    if (getrandom(options->id.bytes, REPLICA_ID_SIZE, 0) != REPLICA_ID_SIZE)
         abort(); /* never short for so few bytes */
     request.volume = options->volume = mount->origin.volume;
-    options->id = mount->origin.view;
+    mounts_set_view(mount, &options->id);
     options->sub = mount->options.sub;
     options->version = mount->options.version;
     options->uid = mount->options.user;
@@ -355,7 +355,8 @@ static void open_view(struct node_mount *mount)
 static void take_view(struct node_mount *mount, const struct replica_view_info *info)
 {
     struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD, .mode = GOSSIP_RELOAD_QUORUM};
-    request.view = mount->origin.view = info->options.id;
+    mounts_set_view(mount, &info->options.id);
+    request.view = info->options.id;
     request.volume = info->options.volume;
     request.timeout_ms = mount->timeout_ms;
     if (info->options.flags &
@@ -647,7 +648,7 @@ void node_mounts_add(struct node_mounts *mounts, const struct node_mount_request
     mount->asker = asker;
     mount->is_lent = is_lent;
     mount->waiting = request->waiting;
-    mount->origin.view = request->view;
+    mounts_set_view(mount, &request->view);
     rv = check(mount, exists);
     if (rv != 0)
         fail(mount, rv);
@@ -740,7 +741,7 @@ void mount_begin_again(struct node_mounts *mounts, const struct replica_view *vi
         return;
     }
     mount->asker = (struct mount_asker){.done = done, .context = context};
-    mount->origin.view = opened->id;
+    mounts_set_view(mount, &opened->id);
     mount->is_again = true;
 
     /* A view of release 0.4 gets its record. The mount does not depend on that, as on a full disk. */

@@ -105,9 +105,11 @@ void mount_remembered_note_served(const struct node_mounts *mounts)
     const bool unmounts_all = mounts->leaving && !mounts->keeps; /* including one that has only just begun */
     struct replica_buffer paths;
     replica_buffer_init(&paths);
-    REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
-        if (is_remembered(mount) && !unmounts_all)
-            (void)replica_buffer_append(&paths, mount->path, strlen(mount->path) + 1);
+    if (!unmounts_all) {
+        REPLICA_LIST_EACH (const struct node_mount, mount, &mounts->all, link)
+            if (is_remembered(mount))
+                (void)replica_buffer_append(&paths, mount->path, strlen(mount->path) + 1);
+    }
     mount_served_write(node_get_config(mounts->node)->data, &paths);
     replica_buffer_close(&paths);
 

@@ -187,7 +187,7 @@ static struct node_mount *add_for_view(struct node_mounts *mounts, const struct 
 
     mount = mounts_add_new(mounts, &request);
     if (mount != NULL)
-        mount->origin.view = *id;
+        mounts_set_view(mount, id);
     return mount;
 }
 

@@ -106,10 +106,10 @@ void node_mounts_remove(struct node_mounts *mounts, const char *path, uint64_t d
     done(context, REPLICA_E_REFUSED, MESSAGE);
 }
 
-bool node_mounts_at(const struct node_mounts *mounts, size_t index, struct node_mount_info *ret_info)
+bool node_mounts_next(const struct node_mounts *mounts, size_t *cursor, struct node_mount_info *ret_info)
 {
     (void)mounts;
-    (void)index;
+    (void)cursor;
     (void)ret_info;
     return false;
 }

@@ -65,7 +65,7 @@ static void judge_mounts(struct health *health)
     const struct node_mounts *mounts = node_get_mounts(health->node);
     struct node_mount_info mount;
 
-    for (size_t i = 0; node_mounts_at(mounts, i, &mount); i++)
+    for (size_t cursor = 0; node_mounts_next(mounts, &cursor, &mount);)
         judge_mount(health, &mount);
 
     if (health_may_see(health, ""))

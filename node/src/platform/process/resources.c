@@ -134,16 +134,12 @@ static bool is_hierarchy(const struct mount_table_entry *mount, const char *cont
     return strcmp(mount->type, "cgroup") == 0 && mount_table_lists(mount->options, controllers);
 }
 
-static void read_mounts(const char *proc, const char *controllers, const char *path,
+static void read_mounts(const struct mount_table *table, const char *controllers, const char *path,
                         struct node_cgroup_limits *limits)
 {
-    struct mount_table table;
-
-    (void)mount_table_read_in(proc, &table);
-    MOUNT_TABLE_EACH (mount, &table)
+    MOUNT_TABLE_EACH (mount, table)
         if (is_hierarchy(mount, controllers))
             read_ancestors(mount->path, mount->root, path, limits);
-    mount_table_close(&table);
 }
 
 struct node_cgroup_limits node_resources_cgroup(const char *proc)
@@ -152,16 +148,21 @@ struct node_cgroup_limits node_resources_cgroup(const char *proc)
     FILE *file = open_in(proc, "cgroup");
     char *line = NULL;
     size_t size = 0;
+    struct mount_table table;
     if (file == NULL)
         return limits;
+
+    (void)mount_table_read_in(proc, &table);
     while (getline(&line, &size, file) > 0) { /* id:controllers:path */
         char *rest = line, *controllers;
         strsep(&rest, ":");
         controllers = strsep(&rest, ":");
         if (rest != NULL && (*controllers == '\0' || strstr(controllers, "cpu") != NULL ||
                              strstr(controllers, "memory") != NULL))
-            read_mounts(proc, controllers, strsep(&rest, "\n"), &limits);
+            read_mounts(&table, controllers, strsep(&rest, "\n"), &limits);
     }
+
+    mount_table_close(&table);
     free(line);
     fclose(file);
     return limits;

@@ -58,6 +58,15 @@ class Growth(unittest.TestCase):
                 self.assertGreater(few[operation], 0)
                 self.assertLess(many[operation] - few[operation], (MANY - FEW) / 2)
 
+    def test_one_scan_names_the_user_of_each_mount(self) -> None:
+        node, tops = self.start_node(FEW)
+        users = {top: self.enterContext(subprocess.Popen(["cat"], stdin=subprocess.PIPE, cwd=top)) for top in tops[::2]}
+
+        refusal = node.cli("down", check=None).stderr.decode()
+
+        named = dict(re.findall(r"at (\S+) is in use by cat \(process (\d+)\)", refusal))
+        self.assertEqual(named, {top: str(user.pid) for top, user in users.items()})
+
     def find_most_read(self, mounts: int) -> int:
         """The most bytes that one step of the event loop reads while all mounts follow a commit."""
         node, tops = self.start_node(mounts)

@@ -7,8 +7,8 @@
 /* Fewer bytes are stored again, because sharing them would cost a file or a request. */
 #define REPLICA_APPEND_SHARED_MIN 2048
 
-/* Whether `longer` is `shorter` followed by at least one byte. It needs the ids of both, and reads at most one chunk of
- * `longer`, which may be derived. The result is false if the store lacks any of these. *reads grows with the work. */
+/* Whether `longer` is `shorter` followed by at least one byte. The store need not have `shorter`. Of `longer`, which may be
+ * derived, this reads the ids and at most one chunk, and the result is false if the store lacks them. *reads grows with the work. */
 bool replica_append_extends(struct replica_contents *contents, const struct replica_content_id *longer,
                             const struct replica_content_id *shorter, size_t *reads);
 

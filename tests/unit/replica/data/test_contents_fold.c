@@ -142,6 +142,66 @@ static void unrelated_versions_keep_their_bytes(void **state)
     }
 }
 
+static void prefix_is_recognized_without_being_stored(void **state)
+{
+    static const size_t LENGTHS[] = {1, CHUNK - 1, CHUNK, CHUNK + 1, 2 * CHUNK - 1};
+    struct log log = begin(sizeof text, 1);
+    (void)state;
+
+    for (size_t i = 0; i < sizeof LENGTHS / sizeof *LENGTHS; i++) {
+        struct replica_content_id prefix, shifted;
+        size_t reads = 0;
+        replica_merkle_content(text, LENGTHS[i], &prefix);
+        replica_merkle_content(text + 1, LENGTHS[i], &shifted);
+
+        assert_true(replica_append_extends(log.contents, &log.ids[0], &prefix, &reads));
+        assert_false(replica_append_extends(log.contents, &log.ids[0], &shifted, &reads));
+    }
+    end(&log);
+}
+
+/* Full chunks need only their ids, so these contents have no bytes. */
+static void prefix_is_recognized_across_pages(void **state)
+{
+    enum { PAGE = REPLICA_PAGE_CHUNKS, CHUNKS = PAGE + 3 };
+    static struct replica_hash chunks[CHUNKS];
+    struct replica_content_id whole = {.length = CHUNKS * CHUNK};
+    struct replica_hash pages[2], root;
+    struct log log = begin(0, 0);
+    (void)state;
+
+    memcpy(chunks, text, sizeof chunks);
+    replica_merkle_fold(chunks, PAGE, &pages[0]);
+    replica_merkle_fold(chunks + PAGE, CHUNKS - PAGE, &pages[1]);
+    replica_merkle_fold(pages, 2, &root);
+    memcpy(whole.root, root.bytes, sizeof whole.root);
+
+    const struct replica_piece ROOT = {REPLICA_PIECE_ROOT, 0}, FIRST = {REPLICA_PIECE_PAGE, 0},
+                               SECOND = {REPLICA_PIECE_PAGE, 1};
+    assert_int_equal(replica_contents_begin(log.contents, &whole), 0);
+    assert_int_equal(replica_contents_write(log.contents, &whole, ROOT, pages, sizeof pages), 0);
+    assert_int_equal(replica_contents_write(log.contents, &whole, FIRST, chunks, PAGE * sizeof root), 0);
+    assert_int_equal(
+        replica_contents_write(log.contents, &whole, SECOND, chunks + PAGE, (CHUNKS - PAGE) * sizeof root),
+        0);
+
+    for (size_t n = PAGE - 1; n < CHUNKS; n++) {
+        struct replica_content_id prefix = {.length = n * CHUNK};
+        size_t reads = 0;
+        replica_merkle_fold(chunks, n, &root);
+        memcpy(prefix.root, root.bytes, sizeof prefix.root);
+        assert_true(replica_append_extends(log.contents, &whole, &prefix, &reads));
+
+        prefix.root[0] ^= 1;
+        assert_false(replica_append_extends(log.contents, &whole, &prefix, &reads));
+    }
+
+    replica_contents_end(log.contents, &whole);
+    assert_int_equal(replica_contents_remove(log.contents, &whole), 0);
+    assert_int_equal(replica_contents_reclaim(log.contents), 0);
+    end(&log);
+}
+
 static void exposed_file_stays_intact_and_held_content_waits(void **state)
 {
     struct log log = begin(CHUNK + STEP, 3);
@@ -220,6 +280,8 @@ int main(void)
         cmocka_unit_test(folded_versions_take_one_last_chunk),
         cmocka_unit_test(log_crosses_the_end_of_a_chunk),
         cmocka_unit_test(unrelated_versions_keep_their_bytes),
+        cmocka_unit_test(prefix_is_recognized_without_being_stored),
+        cmocka_unit_test(prefix_is_recognized_across_pages),
         cmocka_unit_test(exposed_file_stays_intact_and_held_content_waits),
         cmocka_unit_test(wipe_destroys_what_only_the_longest_version_had),
         cmocka_unit_test(versions_survive_a_fault_at_any_point),

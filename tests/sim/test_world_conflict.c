@@ -912,32 +912,119 @@ static void a_save_over_a_merged_log_reports_the_other_lines(void **state)
     }
 }
 
-/* The view of OTHER keeps the removal in the sequencer's map. */
-static void a_removal_that_this_node_has_forgotten_blocks_no_append(void **state)
+static void begin_with_short_history(void)
 {
-    (void)state;
     struct world_options options;
+
     world_options_default(&options);
     options.seed = 1;
     options.nodes = NODES;
     options.configure = test_forget_soon;
     test_three_begin(&three, &options);
+}
 
-    test_publish(&three, THIRD, "log", "old\n");
-    reload(OTHER);
-    edit(THIRD, remove_path, (struct change){.path = "log"});
-    commit(THIRD);
+/* STALE reloads meanwhile, so its snapshot keeps no earlier version. */
+static void let_history_expire(void)
+{
     for (int i = 0; i < 10; i++) {
         test_publish(&three, THIRD, "other", "moves the floor");
         reload(STALE);
         world_run_for(three.world, 3 * TEST_SHORT_MS);
     }
+}
+
+/* The view of OTHER keeps the removal in the sequencer's map. */
+static void a_removal_that_this_node_has_forgotten_blocks_no_append(void **state)
+{
+    (void)state;
+    begin_with_short_history();
+
+    test_publish(&three, THIRD, "log", "old\n");
+    reload(OTHER);
+    edit(THIRD, remove_path, (struct change){.path = "log"});
+    commit(THIRD);
+    let_history_expire();
 
     append(STALE, "log", "new\n");
     commit(STALE);
     assert_true(was_conditional(STALE));
     see("log", "new\n");
     end();
+}
+
+/* Where the version comes from that STALE changes. */
+enum source { FROM_SNAPSHOT, FROM_OWN_COMMIT, FROM_COMMIT_IN_FLIGHT, SOURCES };
+
+static void show_stale_a_log(enum source source, const char *text)
+{
+    const size_t writer = source == FROM_SNAPSHOT ? OTHER : STALE;
+
+    save(writer, "log", text);
+    if (source == FROM_COMMIT_IN_FLIGHT) {
+        start_commit(STALE, REPLICA_COMMIT_TIMER);
+        assert_int_equal(replica_view_info(view_of(STALE))->commit, REPLICA_COMMIT_FROZEN);
+        return;
+    }
+
+    commit(writer);
+    if (source == FROM_SNAPSHOT)
+        reload(STALE);
+}
+
+static void append_elsewhere_and_expire(const char *text)
+{
+    reload(OTHER);
+    append(OTHER, "log", text);
+    commit(OTHER);
+    let_history_expire();
+}
+
+static void appended_lines_merge_after_their_base_has_expired(void **state)
+{
+    (void)state;
+    static const size_t SIZES[] = {10, 5000, REPLICA_CHUNK_SIZE + 100};
+
+    for (enum source source = 0; source < SOURCES; source++) {
+        for (size_t i = 0; i < sizeof SIZES / sizeof *SIZES; i++) {
+            char *head = make_lines(SIZES[i], ""), *own = make_lines(SIZES[i], "b1\n");
+            char *merged = make_lines(SIZES[i], "a1\nb1\nb2\n");
+            begin_with_short_history();
+
+            show_stale_a_log(source, head);
+            write_bytes(STALE, "log", own, strlen(own));
+            edit(STALE, note_append, (struct change){.path = "log"});
+            append_elsewhere_and_expire("a1\n");
+            world_node_crash(three.world, STALE, true);
+            world_node_boot(three.world, STALE);
+            append(STALE, "log", "b2\n");
+            commit(STALE);
+
+            see("log", merged);
+            assert_int_equal(copies_of(STALE).n, 0);
+            end();
+            free(head);
+            free(own);
+            free(merged);
+        }
+    }
+}
+
+static void attributes_revert_nothing_after_their_base_has_expired(void **state)
+{
+    (void)state;
+    for (enum source source = 0; source < SOURCES; source++) {
+        begin_with_short_history();
+
+        show_stale_a_log(source, "head\n");
+        edit(STALE, set_mode, (struct change){.path = "log", .mode = 0600});
+        append_elsewhere_and_expire("a1\n");
+        commit_with(STALE, REPLICA_COMMIT_REQUESTED);
+
+        see("log", "head\na1\n");
+        assert_int_equal(mode_of("log"), 0600);
+        assert_int_equal(copies_of(STALE).n, 0);
+        end();
+    }
 }
 
 static void a_binary_append_is_a_save(void **state)
@@ -1209,6 +1296,8 @@ int main(void)
         cmocka_unit_test(the_writer_keeps_its_own_version_of_a_merged_log),
         cmocka_unit_test(a_save_over_a_merged_log_reports_the_other_lines),
         cmocka_unit_test(a_removal_that_this_node_has_forgotten_blocks_no_append),
+        cmocka_unit_test(appended_lines_merge_after_their_base_has_expired),
+        cmocka_unit_test(attributes_revert_nothing_after_their_base_has_expired),
         cmocka_unit_test(a_binary_append_is_a_save),
         cmocka_unit_test(a_change_in_place_gets_a_copy_that_follows_it),
         cmocka_unit_test(equal_data_is_no_conflict),

@@ -61,9 +61,6 @@ static void code_mark(struct replica_codec *c, const struct replica_entry *entry
 
 static void code_intent(struct replica_codec *c, struct entry_intent *intent)
 {
-    if (!replica_codec_has_more(c, entry_intent_is_set(intent)))
-        return;
-
     replica_codec_uint(c, &intent->kind, ENTRY_MOVE);
     replica_codec_uint(c, &intent->written_ms, UINT64_MAX);
     replica_codec_bool(c, &intent->is_own);
@@ -86,7 +83,15 @@ static void code_trace(struct replica_codec *c, struct entry_trace *trace)
     replica_codec_bool(c, &trace->is_copy);
     if (replica_codec_is_decoding(c))
         replica_codec_require(c, replica_path_is_canonical(trace->from.text, trace->from.size));
+    if (!replica_codec_has_more(c, entry_intent_is_set(&trace->intent)))
+        return;
+
     code_intent(c, &trace->intent);
+    if (!replica_codec_has_more(c, trace->seen.file.kind != 0))
+        return;
+
+    replica_codec_id(c, &trace->seen.commit);
+    replica_entry_code(c, &trace->seen.file);
 }
 
 /* mark: NULL outside of a view. */

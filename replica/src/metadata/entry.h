@@ -24,6 +24,12 @@ static inline bool entry_intent_is_set(const struct entry_intent *intent)
     return intent->kind != ENTRY_SAVE || intent->written_ms != 0 || intent->follows_commit;
 }
 
+/* view/view_seen.h */
+struct entry_seen {
+    struct replica_id commit;  /* that has written the file */
+    struct replica_entry file; /* of kind 0 if there is none */
+};
+
 /* How an uncommitted entry came about. The numbers are positions (view/view_trace.h), or 0. */
 struct entry_trace {
     uint64_t since;           /* of the oldest change that this record has absorbed or discarded */
@@ -33,6 +39,7 @@ struct entry_trace {
     bool is_copy;             /* It has moved a committed entry, which has not been changed since. */
     bool is_appended;         /* The file was created with O_APPEND. */
     struct entry_intent intent;
+    struct entry_seen seen; /* It is stored only with an intent. */
 };
 
 static inline bool entry_trace_is_set(const struct entry_trace *trace)

@@ -9,6 +9,7 @@
 
 #include "replica/error.h"
 #include "replica/merkle.h"
+#include "view/view_seen.h"
 
 #include <assert.h>
 #include <string.h>
@@ -80,8 +81,7 @@ int view_diverged_note(struct replica_view *view, const struct replica_op *op, s
     assert(!op->tombstone); /* The next change has no base then. */
 
     if (op->entry.kind == REPLICA_KIND_FILE)
-        after.items[0].entry.blob =
-            (struct replica_blob){.kind = REPLICA_BLOB_CONTENT, .content = view_sides_data_id(&op->entry)};
+        after.items[0].entry = view_seen_without_data(&op->entry);
 
     const int rv = read_slots(view, &key, &before);
     if (rv == 0 && find_base(&before, op) != NULL)

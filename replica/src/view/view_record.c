@@ -4,6 +4,7 @@
 #include "metadata/entry.h"
 #include "replica/error.h"
 #include "view/view_intent.h"
+#include "view/view_seen.h"
 #include "view/view_times.h"
 #include "view/view_trace.h"
 
@@ -353,31 +354,29 @@ static struct replica_id object_of(bool tombstone, const struct replica_entry *e
     return entry->object;
 }
 
-/* beneath: what the overlay has there, if found is 0. *unlinked gets the object that loses this name, if there is one. */
-static int find_base(struct replica_view *view, const struct replica_target_name *name, uint64_t generation,
-                     int found, const struct view_record *beneath, struct view_record *record,
-                     struct replica_id *unlinked)
+/* beneath: what the overlay has there, if found is 0. Otherwise *version gets what the snapshot has, and the caller closes it.
+ * *unlinked gets the object that loses this name, if there is one. */
+static int find_base(struct replica_view *view, const struct replica_target_name *name, int found,
+                     const struct view_record *beneath, struct replica_version *version,
+                     struct view_record *record, struct replica_id *unlinked)
 {
     struct replica_map map = view_map(view);
-    struct replica_version version;
     int rv;
     if (found == 0) {
         *unlinked = object_of(beneath->tombstone, &beneath->entry);
-        return view_record_set_base(view, name, generation, beneath, record);
+        return view_record_set_base(view, name, record->generation, beneath, record);
     }
     if (found != REPLICA_E_NOTFOUND)
         return found;
-    replica_version_init(&version);
     rv = name->target == REPLICA_TARGET_PATH && view_lookup_is_fresh(view, name->path)
              ? REPLICA_E_NOTFOUND
-             : replica_map_get(&map, name, view->info.options.snapshot, &version);
+             : replica_map_get(&map, name, view->info.options.snapshot, version);
     if (rv == 0)
-        *unlinked = object_of(version.tombstone, &version.entry);
-    if (rv == 0 && !version.tombstone)
-        record->base = version.stamp;
+        *unlinked = object_of(version->tombstone, &version->entry);
+    if (rv == 0 && !version->tombstone)
+        record->base = version->stamp;
     else if (!record->tombstone && record->entry.kind == REPLICA_KIND_DIRECTORY)
-        view_unseen_create(view, name->path, rv == 0 ? &version.stamp : &(struct replica_stamp){0});
-    replica_version_close(&version);
+        view_unseen_create(view, name->path, rv == 0 ? &version->stamp : &(struct replica_stamp){0});
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
@@ -602,6 +601,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     struct view_record record = {
         .generation = generation, .tombstone = change->tombstone, .kept = change->kept};
     struct view_record beneath = {0};
+    struct replica_version in_snapshot = {0};
     struct view_origin_copy origin;
     struct view_trace_copy trace;
     struct replica_id unlinked = {{0}};
@@ -620,7 +620,9 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (rv == 0)
         rv = set_trace(view, change, found == 0 ? &beneath : NULL, &trace, &record);
     if (rv == 0)
-        rv = find_base(view, change->name, generation, found, &beneath, &record, &unlinked);
+        rv = find_base(view, change->name, found, &beneath, &in_snapshot, &record, &unlinked);
+    if (rv == 0)
+        view_seen_set(view, found == 0 ? &beneath : NULL, &in_snapshot.entry, &record);
     if (origin.origin.path.size > 0 || record.base_generation > 0 || !replica_stamp_is_zero(&record.base))
         record.origin = origin.origin; /* Without a base, a file is new anyway. */
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;
@@ -635,9 +637,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (generation == view->generations.stage && found == 0 &&
         beneath.generation >= view->generations.dirty_low)
         view->move->passed = true;
-    view_record_close(&beneath);
     if (rv != 0)
-        return rv;
+        goto close;
     if (change->name->target == REPLICA_TARGET_PATH)
         view_limit_note(view, change->name->path, !change->tombstone - existed,
                         generation != view->generations.stage);
@@ -651,7 +652,13 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     const struct view_times_change timed = {change->name, &record, change->source,
                                             change->from, existed, change->continues};
     rv = view_times_note(view, &timed, log);
-    return log->failed ? REPLICA_E_NOMEM : rv;
+    if (log->failed)
+        rv = REPLICA_E_NOMEM;
+
+close:
+    replica_version_close(&in_snapshot);
+    view_record_close(&beneath);
+    return rv;
 }
 
 static int put_newest(struct replica_view *view, const struct record_change *change,

@@ -2,6 +2,7 @@
 #include "view/view.h"
 
 #include "replica/error.h"
+#include "view/view_seen.h"
 
 #include <assert.h>
 
@@ -63,31 +64,86 @@ int replica_view_settle_next(struct replica_view *view, uint64_t after, uint64_t
     return replica_scan_end(&scan) != 0 ? scan.rv : REPLICA_E_NOTFOUND;
 }
 
-/* Rewrites the overlay record that a `D` key leads to. */
-static int settle_record(struct replica_view *view, const uint8_t *target, size_t n, uint64_t generation,
-                         const struct replica_blob *blob, uint64_t size, const int64_t *mtime_ns,
-                         uint64_t written_ms, struct replica_kv_batch *log)
+/* What a draft has become. */
+struct settled {
+    uint64_t draft;
+    const struct replica_blob *blob;
+    uint64_t size;
+    const int64_t *mtime_ns;
+    uint64_t written_ms;
+};
+
+static bool names_draft(const struct replica_entry *entry, uint64_t draft)
 {
-    struct view_record record;
-    struct map_key overlay, key;
-    int rv;
-    map_key_start(&overlay, 'x', &view->info.options.id);
-    map_key_append(&overlay, target, n);
-    key = overlay;
-    map_key_append_inverted(&key, generation);
-    view_record_init(&record);
-    rv = view_record_indexed(view, &overlay, generation, &record);
-    if (rv == 0) {
-        view_index_counted(view, &overlay, generation, &record.entry, false, log);
-        record.entry.blob = *blob;
-        record.entry.size = size;
-        if (mtime_ns != NULL)
-            record.entry.mtime_ns = *mtime_ns;
-        if (written_ms > record.trace.intent.written_ms)
-            record.trace.intent.written_ms = written_ms;
-        REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, &record);
-        view_index_counted(view, &overlay, generation, &record.entry, true, log);
+    return entry->kind == REPLICA_KIND_FILE && entry->blob.kind == REPLICA_BLOB_DRAFT &&
+           entry->blob.draft == draft;
+}
+
+static void settle_entry(const struct settled *settled, struct replica_entry *entry)
+{
+    entry->blob = *settled->blob;
+    entry->size = settled->size;
+    if (settled->mtime_ns != NULL)
+        entry->mtime_ns = *settled->mtime_ns;
+}
+
+/* Replaces the draft wherever the record names it: as its own data, or as the file that it has changed. */
+static void settle_record(struct replica_view *view, const struct map_key *overlay,
+                          const struct settled *settled, struct view_record *record,
+                          struct replica_kv_batch *log)
+{
+    struct replica_entry *seen = &record->trace.seen.file;
+    struct map_key key = *overlay;
+
+    if (names_draft(seen, settled->draft)) {
+        settle_entry(settled, seen);
+        *seen = view_seen_without_data(seen);
     }
+
+    if (names_draft(&record->entry, settled->draft)) {
+        view_index_counted(view, overlay, record->generation, &record->entry, false, log);
+        settle_entry(settled, &record->entry);
+        if (settled->written_ms > record->trace.intent.written_ms)
+            record->trace.intent.written_ms = settled->written_ms;
+        view_index_counted(view, overlay, record->generation, &record->entry, true, log);
+    }
+
+    map_key_append_inverted(&key, record->generation);
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, view_record_code, record);
+}
+
+/* Changes that were made to the draft during its commit. Those that still have the draft as their data have their own `D` keys. */
+static int settle_later_records(struct replica_view *view, const struct map_key *overlay, uint64_t generation,
+                                const struct settled *settled, struct replica_kv_batch *log)
+{
+    struct view_record later = {.generation = view->generations.newest + 1};
+    int rv;
+
+    while ((rv = view_record_newest(view, overlay, generation, later.generation - 1, &later)) == 0)
+        if (names_draft(&later.trace.seen.file, settled->draft) && !names_draft(&later.entry, settled->draft))
+            settle_record(view, overlay, settled, &later, log);
+
+    view_record_close(&later);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* The scan is at a `D` key. */
+static int settle_target(struct replica_view *view, const struct replica_scan *scan,
+                         const struct settled *settled, struct replica_kv_batch *log)
+{
+    const uint64_t generation = map_key_number(scan);
+    struct view_record record = {0};
+    struct map_key overlay;
+
+    map_key_start(&overlay, 'x', &view->info.options.id);
+    map_key_append(&overlay, scan->rest, scan->rest_n - MAP_VERSION_SIZE);
+
+    int rv = view_record_indexed(view, &overlay, generation, &record);
+    if (rv == 0)
+        settle_record(view, &overlay, settled, &record, log);
+    if (rv == 0 && view->info.dirty > 0)
+        rv = settle_later_records(view, &overlay, generation, settled, log);
+
     view_record_close(&record);
     return rv;
 }
@@ -96,12 +152,12 @@ int replica_view_settle(struct replica_view *view, uint64_t draft, const struct 
                         uint64_t size, const int64_t *mtime_ns, uint64_t written_ms,
                         struct replica_kv_batch *log)
 {
+    const struct settled settled = {draft, blob, size, mtime_ns, written_ms};
     struct map_key prefix;
     assert(blob->kind != REPLICA_BLOB_DRAFT);
     view_index_draft_key(view, draft, &prefix);
     struct replica_scan scan = MAP_SCAN(view->views->log, prefix, MAP_VERSION_SIZE);
     while (replica_scan_next(&scan))
-        scan.rv = settle_record(view, scan.rest, scan.rest_n - MAP_VERSION_SIZE, map_key_number(&scan), blob,
-                                size, mtime_ns, written_ms, log);
+        scan.rv = settle_target(view, &scan, &settled, log);
     return replica_scan_end(&scan);
 }

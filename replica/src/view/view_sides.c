@@ -7,6 +7,7 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "view/view_intent.h"
+#include "view/view_seen.h"
 
 #include <assert.h>
 
@@ -188,7 +189,11 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
     }
 
     rv = find_in_overlay(view, op, &sides->seen);
-    return rv == REPLICA_E_NOTFOUND ? find_in_history(reconciliation, op, &sides->seen) : rv;
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = view_seen_find(view, op, &sides->seen);
+    if (rv == REPLICA_E_NOTFOUND)
+        rv = find_in_history(reconciliation, op, &sides->seen);
+    return rv;
 }
 
 /* Changes that may have written nothing. If so, they become edits of a version that the view counts as having seen. */

@@ -1,0 +1,73 @@
+#include "view/view_seen.h"
+
+#include "replica/error.h"
+#include "view/view_reconcile.h"
+
+#include <assert.h>
+
+struct replica_entry view_seen_without_data(const struct replica_entry *file)
+{
+    struct replica_entry entry = *file;
+    assert(file->kind == REPLICA_KIND_FILE);
+
+    if (file->blob.kind == REPLICA_BLOB_INLINE)
+        entry.blob = (struct replica_blob){.kind = REPLICA_BLOB_CONTENT, .content = view_sides_data_id(file)};
+    return entry;
+}
+
+void view_seen_set(const struct replica_view *view, const struct view_record *beneath,
+                   const struct replica_entry *in_snapshot, struct view_record *record)
+{
+    const struct replica_entry *shown = in_snapshot;
+    struct replica_id commit = record->base.commit;
+
+    if (beneath != NULL) {
+        /* The change continues an uncommitted one, and has taken over its base. */
+        if (beneath->generation >= view->generations.dirty_low) {
+            record->trace.seen = beneath->trace.seen;
+            return;
+        }
+        if (beneath->tombstone)
+            return;
+
+        /* A commit in flight has no stamp yet. Its file may still be a draft, which replica_view_settle replaces here too. */
+        if (view_record_is_frozen(view, beneath->generation))
+            commit = view->frozen.commit;
+        shown = &beneath->entry;
+    }
+
+    if (shown->kind == REPLICA_KIND_FILE && !replica_id_is_zero(&commit))
+        record->trace.seen = (struct entry_seen){.commit = commit, .file = view_seen_without_data(shown)};
+}
+
+static bool has_seen_base(const struct view_record *record, const struct replica_op *op)
+{
+    const struct entry_seen *seen = &record->trace.seen;
+
+    return replica_id_equal(&seen->commit, &op->base.commit) && seen->file.blob.kind == REPLICA_BLOB_CONTENT;
+}
+
+int view_seen_find(const struct replica_view *view, const struct replica_op *op,
+                   struct replica_version *ret_seen)
+{
+    const struct replica_target_name name = view_name_of_op(op);
+    struct view_record record = {.generation = view->frozen.high + 1};
+    struct map_key overlay;
+    int rv;
+    assert(view->info.commit == REPLICA_COMMIT_FROZEN);
+
+    /* A commit includes the generations of those that have failed, and only the oldest record then has the op's base. */
+    view_record_key(view, &name, &overlay);
+    do
+        rv = view_record_newest(view, &overlay, view->frozen.low - 1, record.generation - 1, &record);
+    while (rv == 0 && !has_seen_base(&record, op));
+
+    if (rv != 0) {
+        view_record_close(&record);
+        return rv;
+    }
+
+    replica_version_close(ret_seen);
+    *ret_seen = (struct replica_version){.bytes = record.bytes, .entry = record.trace.seen.file};
+    return 0;
+}

@@ -3,6 +3,7 @@
 
 #include "peer/peer.h"
 #include "replica/merkle.h"
+#include "replica/nameless.h"
 
 #include <stdio.h>
 
@@ -519,18 +520,74 @@ static void a_commit_survives_the_retirement_of_its_object(void **state)
     }
 }
 
-static void a_fenced_volume_refuses_commits(void **state)
+static void fence_volume(struct world *world, size_t node)
 {
     const struct gossip_control_request fence = {
         .kind = GOSSIP_CONTROL_SET, .name = "models", .settings.bucket.is_fenced = true};
+
+    assert_int_equal(world_call_wait(world, world_cluster_control(world, node, &fence)), 0);
+    world_run_for(world, 3000);
+}
+
+static void a_fenced_volume_refuses_commits(void **state)
+{
     struct test_bucket test;
     (void)state;
     test_bucket_default(&test, 18, 4);
-    assert_int_equal(world_call_wait(test.three.world, world_cluster_control(test.three.world, 0, &fence)),
-                     0);
-    world_run_for(test.three.world, 3000);
+    fence_volume(test.three.world, 0);
     test_bucket_put(&test, WRITER, "a", 10, 1);
     expect_failure(&test, start_commit(&test), REPLICA_E_READONLY, "recovered elsewhere");
+    test_bucket_end(&test);
+}
+
+static int link_a_to_b(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_link(view, (struct replica_path){"a", 1}, (struct replica_path){"b", 1},
+                             &(struct replica_id){{7}}, log);
+}
+
+static size_t find_first_voter(const struct test_bucket *test)
+{
+    const struct gossip_volume *volume =
+        gossip_control_volume(world_peer(test->three.world, 0)->control, &test->three.volume);
+    size_t node = 0;
+
+    while (!replica_id_equal(&world_peer(test->three.world, node)->self, &volume->configuration.voters[0]))
+        node++;
+    return node;
+}
+
+static void the_first_voter_of_a_fenced_volume_stops_freeing_nameless_files(void **state)
+{
+    struct test_bucket test;
+    (void)state;
+    test_bucket_default(&test, 18, 5);
+    struct world *world = test.three.world;
+    const struct replica_id *views = test.three.views;
+
+    test_put_text(world, WRITER, &views[WRITER], "a", "linked");
+    assert_int_equal(world_edit(world, WRITER, &views[WRITER], link_a_to_b, NULL), 0);
+    test_publish(&test.three, WRITER, "c", "other");
+    test_see(&test.three, OTHER, "b", "linked");
+
+    /* Each writer removes one name while the first voter is away. */
+    const size_t first = find_first_voter(&test);
+    world_node_crash(world, first, false);
+    assert_int_equal(world_edit_remove(world, WRITER, &views[WRITER], "a"), 0);
+    assert_int_equal(world_edit_remove(world, OTHER, &views[OTHER], "b"), 0);
+    test_publish(&test.three, WRITER, "d", "other");
+    test_publish(&test.three, OTHER, "e", "other");
+    world_run_for(world, 10000);
+    fence_volume(world, (first + 1) % 3);
+    world_node_boot(world, first);
+    world_run_for(world, 3 * REPLICA_NAMELESS_PAUSE_MS);
+
+    const struct gossip_peer *peer = world_peer(world, first);
+    const uint64_t commits_n = peer->nameless.commits_n;
+    world_run_for(world, 3 * REPLICA_NAMELESS_PAUSE_MS);
+    assert_int_equal(peer->nameless.commits_n, commits_n);
+    assert_true(replica_nameless_is_due(gossip_peer_volume(peer, &test.three.volume), UINT64_MAX));
     test_bucket_end(&test);
 }
 
@@ -633,6 +690,7 @@ int main(void)
         cmocka_unit_test(without_the_bucket_and_without_space_a_commit_names_the_bucket),
         cmocka_unit_test(a_commit_survives_the_retirement_of_its_object),
         cmocka_unit_test(a_fenced_volume_refuses_commits),
+        cmocka_unit_test(the_first_voter_of_a_fenced_volume_stops_freeing_nameless_files),
         cmocka_unit_test(the_members_of_a_group_upload_their_parts),
         cmocka_unit_test(a_commit_survives_the_loss_of_a_voter_at_any_moment),
         cmocka_unit_test(a_later_object_survives_two_timeouts_but_not_three),

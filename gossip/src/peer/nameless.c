@@ -17,7 +17,11 @@ static bool is_due(const struct gossip_peer *peer, const struct attached_volume 
     const struct gossip_volume *volume = gossip_control_volume(peer->control, &attached->id);
     const struct gossip_configuration *configuration =
         replication_configuration(&peer->replication, attached);
-    if (configuration == NULL || volume->deleted || !replica_id_equal(&configuration->voters[0], &peer->self))
+    if (configuration == NULL || !replica_id_equal(&configuration->voters[0], &peer->self))
+        return false;
+
+    /* A fenced volume refuses every commit. Its bucket belongs to the recovered volume, which frees these objects. */
+    if (volume->deleted || volume->bucket.is_fenced)
         return false;
 
     /* After a start, the replica goes through earlier states, whose nameless objects may have been removed since. */

@@ -38,6 +38,12 @@ static bool is_served(const struct gossip_volume *record)
     return record != NULL && !record->deleted && record->configuration.voters_n > 0;
 }
 
+/* Freeing a nameless object takes a commit, and a fenced volume must not make any. */
+static bool frees_nameless(const struct gossip_volume *record)
+{
+    return !record->bucket.is_fenced;
+}
+
 const char *oracle_usage_at_rest(const struct world *world, size_t node, size_t volume)
 {
     const struct gossip_peer *peer = world->nodes[node].peer;
@@ -50,7 +56,7 @@ const char *oracle_usage_at_rest(const struct world *world, size_t node, size_t 
         return "the usage of a quota is being counted";
 
     const bool is_first = replica_id_equal(&record->configuration.voters[0], &peer->self);
-    if (is_first && replica_nameless_is_due(replica, UINT64_MAX))
+    if (is_first && frees_nameless(record) && replica_nameless_is_due(replica, UINT64_MAX))
         return "a search for nameless objects is due";
     return NULL;
 }
@@ -131,7 +137,8 @@ void oracle_usage_end(struct world *world, size_t node, size_t volume)
                    (unsigned long long)recount.usage);
 
     /* The first voter may be among the nodes whose faults go on. */
-    for (size_t i = 0; i < watched->deltas_n && is_listed && rest_counts_all(world); i++)
+    const bool must_have_freed = is_listed && rest_counts_all(world) && frees_nameless(record);
+    for (size_t i = 0; i < watched->deltas_n && must_have_freed; i++)
         ledger_each_op(watched->deltas[i], check_object, &recount);
 
     hash_table_close(&recount.objects);

@@ -60,6 +60,7 @@
     X(CONFLICT_NEVER_LATE, "a late commit of saves is repeated with conditions")                             \
     X(CONFLICT_ALL_ARE_SAVES, "attributes, renames and appends revert no data")                              \
     X(CONFLICT_WITHOUT_CONDITIONS, "a commit that depends on the volume's data is conditional")              \
+    X(CONFLICT_FORGET_SEEN, "a record remembers the file that its change was made to")                       \
     X(CONFLICT_FORGET_DIVERGENCE, "a view remembers where its commit differs from what it shows")            \
     X(CONFLICT_WITHOUT_COPY, "a file that conflicts is committed to lost+found")                             \
     X(CONFLICT_JOURNALS_APART, "a database and its journals conflict as one")

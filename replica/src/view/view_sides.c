@@ -189,7 +189,7 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
     }
 
     rv = find_in_overlay(view, op, &sides->seen);
-    if (rv == REPLICA_E_NOTFOUND)
+    if (rv == REPLICA_E_NOTFOUND && !REPLICA_MUTANT(CONFLICT_FORGET_SEEN))
         rv = view_seen_find(view, op, &sides->seen);
     if (rv == REPLICA_E_NOTFOUND)
         rv = find_in_history(reconciliation, op, &sides->seen);

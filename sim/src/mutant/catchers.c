@@ -464,6 +464,8 @@ static const char *const tests[REPLICA_MUTANT_N] = {
     [REPLICA_MUTANT_CONFLICT_ALL_ARE_SAVES] = "test_world_conflict/attributes_apply_to_the_newer_data",
     [REPLICA_MUTANT_CONFLICT_WITHOUT_CONDITIONS] =
         "test_world_conflict/writers_that_create_one_log_at_the_same_time_keep_all_lines",
+    [REPLICA_MUTANT_CONFLICT_FORGET_SEEN] =
+        "test_world_conflict/appended_lines_merge_after_their_base_has_expired",
     [REPLICA_MUTANT_CONFLICT_FORGET_DIVERGENCE] =
         "test_world_conflict/a_merged_log_survives_reloads_and_restarts",
     [REPLICA_MUTANT_CONFLICT_WITHOUT_COPY] =

@@ -361,6 +361,40 @@ static void a_copy_of_an_unseen_version_is_reported_after_an_interruption(void *
     test_three_end(&race.three);
 }
 
+static bool has_erased_unseen_version(void *context)
+{
+    const struct race *race = context;
+    return gossip_purge_progress(world_peer(race->world, 0), &race->three.volume) >=
+               GOSSIP_PURGE_COLLECTING &&
+           replica_purge_state(gossip_peer_volume(world_peer(race->world, 0), &race->three.volume))
+                   ->records_n > 0;
+}
+
+/* The restarted pass no longer finds the version, but must still recognize its copy. */
+static void a_copy_of_an_unseen_version_is_reported_after_a_power_failure(void **state)
+{
+    (void)state;
+    for (uint64_t seed = 0; seed < 2; seed++) {
+        struct gossip_survey *survey;
+        struct race race;
+        begin(&race, seed, seed == 0 ? INLINE_SIZE : CONTENT_SIZE);
+        race.delays_purge = true;
+        struct world_call *first = world_purge_start(race.world, 0, &race.three.views[0], WORLD_SECRET);
+        write_behind_the_plan(&race);
+        assert_int_equal(world_call_wait(race.world, first), 0);
+        assert_true(world_run_until(race.world, has_erased_unseen_version, &race, PASS_MS));
+
+        world_node_crash(race.world, 0, false);
+        world_node_boot(race.world, 0);
+        world_run_for(race.world, 2 * PASS_MS);
+        assert_int_equal(
+            world_purge_survey(race.world, 0, &race.three.volume, &survey)->counts[GOSSIP_SURVEY_COPIES],
+            NODES);
+        gossip_survey_destroy(&survey);
+        test_three_end(&race.three);
+    }
+}
+
 /* Release 0.3 states no count for a tag, but the purges in its snapshot if the voters have changed. */
 static void propose_as_release_0_3(struct race *race, size_t voter, bool has_seen)
 {
@@ -425,6 +459,7 @@ int main(void)
         cmocka_unit_test(the_barrier_waits_for_a_copy_to_another_volume),
         cmocka_unit_test(a_copy_of_an_unseen_version_is_erased),
         cmocka_unit_test(a_copy_of_an_unseen_version_is_reported_after_an_interruption),
+        cmocka_unit_test(a_copy_of_an_unseen_version_is_reported_after_a_power_failure),
         cmocka_unit_test(an_interrupted_purge_reports_a_late_tag),
         cmocka_unit_test(only_an_older_tag_that_has_missed_the_purge_repeats_the_wipe),
     };

@@ -109,9 +109,16 @@ static int truncate_log(const struct purge_step *step)
 
 static int erase_in_map(const struct purge_step *step)
 {
-    return step->attached->trim.is_archiving
-               ? REPLICA_E_BUSY
-               : replica_purge_pass_erase_map(step->job->pass, &step->update->log, &step->update->map);
+    if (step->attached->trim.is_archiving)
+        return REPLICA_E_BUSY;
+
+    const int rv = replica_purge_pass_erase_map(step->job->pass, &step->update->log, &step->update->map);
+    if (rv ==
+        REPLICA_E_BUSY) { /* The digests that the scan has stored must be durable before it continues. */
+        step->job->batch = step->retention->running->batch;
+        step->update->sync = true;
+    }
+    return rv;
 }
 
 static int erase_spare(const struct purge_step *step)

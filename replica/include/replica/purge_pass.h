@@ -35,7 +35,7 @@ int replica_purge_pass_search_log(struct replica_purge_pass *pass, struct replic
                                   uint64_t *ret_seq);
 
 /* Erases the versions in the map. A durable checkpoint must cover the pass, because applying a delta again reads the versions
- * that it replaced. */
+ * that it replaced. Errors: also BUSY (call again once the log is synced). */
 int replica_purge_pass_erase_map(struct replica_purge_pass *pass, struct replica_kv_batch *log,
                                  struct replica_kv_batch *map);
 /* Erases the versions in the layers of all views. */

@@ -120,6 +120,14 @@ struct replica_log_key replica_log_key_purge(const struct replica_id *volume)
     return key_start(volume, 'P');
 }
 
+struct replica_log_key replica_log_key_unrecorded(const struct replica_id *volume,
+                                                  const struct replica_id *digest)
+{
+    struct replica_log_key key = key_start(volume, 'u');
+    key_append(&key, digest->bytes, REPLICA_ID_SIZE);
+    return key;
+}
+
 struct replica_log_key replica_log_key_spare(const struct replica_id *volume, uint64_t number)
 {
     struct replica_log_key key = key_start(volume, 'I');

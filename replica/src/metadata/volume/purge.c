@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/scan.h"
 
 #define UNAPPLIED_MAX 1000 /* deltas that are read for one question; further ones count as late */
 
@@ -44,9 +45,57 @@ void purge_save(const struct replica_volume *volume, struct replica_kv_batch *lo
     REPLICA_RECORD_PUT(log, key.bytes, key.size, code_purge_state, &volume->purge.state);
 }
 
+static void code_unrecorded(struct replica_codec *c, struct purge_unrecorded *data)
+{
+    replica_codec_begin(c);
+    replica_codec_uint(c, &data->seq, UINT64_MAX);
+    replica_codec_end(c);
+}
+
+int purge_add_unrecorded(struct replica_volume *volume, const struct replica_id *digest,
+                         struct replica_kv_batch *log)
+{
+    const struct replica_log_key key = replica_log_key_unrecorded(&volume->state.id, digest);
+    struct purge_unrecorded *data =
+        REPLICA_SET_ADD(&volume->purge.unrecorded, struct purge_unrecorded, digest);
+    if (data == NULL)
+        return REPLICA_E_NOMEM;
+
+    data->seq = volume->purge.state.loaded_seq;
+    REPLICA_RECORD_PUT(log, key.bytes, key.size, code_unrecorded, data);
+    return 0;
+}
+
+void purge_clear_unrecorded(struct replica_volume *volume, struct replica_kv_batch *log)
+{
+    REPLICA_SET_EACH (const struct purge_unrecorded, data, &volume->purge.unrecorded) {
+        const struct replica_log_key key = replica_log_key_unrecorded(&volume->state.id, &data->digest);
+        replica_kv_batch_delete(log, key.bytes, key.size);
+    }
+    replica_set_close(&volume->purge.unrecorded);
+}
+
+static int load_unrecorded(struct replica_volume *volume)
+{
+    struct replica_id digest = {{0}};
+    const struct replica_log_key first = replica_log_key_unrecorded(&volume->state.id, &digest);
+    struct replica_scan scan =
+        REPLICA_SCAN(volume->log, first.bytes, first.size - REPLICA_ID_SIZE, .rest_min = REPLICA_ID_SIZE);
+
+    while (replica_scan_next(&scan)) {
+        memcpy(digest.bytes, scan.rest, REPLICA_ID_SIZE);
+        struct purge_unrecorded *data =
+            REPLICA_SET_ADD(&volume->purge.unrecorded, struct purge_unrecorded, &digest);
+        scan.rv = data == NULL ? REPLICA_E_NOMEM
+                               : REPLICA_RECORD_DECODE(scan.value, scan.value_n, code_unrecorded, data);
+    }
+    return replica_scan_end(&scan);
+}
+
 int purge_load(struct replica_volume *volume, const struct replica_buffer *value)
 {
-    return REPLICA_RECORD_DECODE(value->data, value->size, code_purge_state, &volume->purge.state);
+    const int rv = REPLICA_RECORD_DECODE(value->data, value->size, code_purge_state, &volume->purge.state);
+    return rv != 0 ? rv : load_unrecorded(volume);
 }
 
 void replica_purge_repeat(struct replica_volume *volume, struct replica_kv_batch *log)

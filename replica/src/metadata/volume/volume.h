@@ -101,9 +101,17 @@ struct volume_purge {
     bool is_checked; /* state.is_due accounts for all records in the map. */
     uint64_t
         lowest_hlc; /* of the commits that were applied since the last pass began; 0: that pass is outdated */
-    /* The digests of erased data that no record lists, because it was written during its purge (struct purge_digest). */
-    struct replica_set unrecorded;
+    struct replica_set unrecorded; /* of struct purge_unrecorded; each is also stored in the log */
 };
+/* Purged data that no record lists, because it was written during its purge. */
+struct purge_unrecorded {
+    struct replica_id digest;
+    uint64_t seq; /* state.loaded_seq when a pass found the data */
+};
+/* Errors: NOMEM. */
+int purge_add_unrecorded(struct replica_volume *volume, const struct replica_id *digest,
+                         struct replica_kv_batch *log);
+void purge_clear_unrecorded(struct replica_volume *volume, struct replica_kv_batch *log);
 void purge_save(const struct replica_volume *volume, struct replica_kv_batch *log);
 int purge_load(struct replica_volume *volume, const struct replica_buffer *value);
 /* A commit has been applied, or an image adopted. */

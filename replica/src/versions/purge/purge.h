@@ -88,7 +88,7 @@ struct replica_purge_pass {
     uint64_t log_seq;              /* the next place to examine, going backwards */
     bool is_among_late;            /* log_seq has started again, and now ends at seq. */
     bool is_among_losers;          /* The scan of the map has finished the versions that won. */
-    bool has_unrecorded;           /* That scan has erased data that no record lists. */
+    bool has_unrecorded;           /* That scan has found data that no record lists, and erases no more. */
     struct replica_id last_erased; /* the digest of the bytes that the scan of the map erased last */
     struct replica_id layer;       /* Layers up to this one are done. */
     struct replica_id proposal;    /* Proposals up to this one are done. */

@@ -66,9 +66,10 @@ int replica_purge_pass_load(struct replica_purge_pass *pass)
     map_key_start(&scan.prefix, 'e', &pass->volume->state.id);
     map_key_append_path(&scan.prefix, PURGE_RECORDS, (struct replica_path){"", 0});
     int rv = purge_scan_some(&scan, &pass->position, LOAD_RECORDS);
-    REPLICA_SET_EACH (const struct purge_digest, digest, &pass->volume->purge.unrecorded)
+    REPLICA_SET_EACH (const struct purge_unrecorded, data, &pass->volume->purge.unrecorded)
         if (rv == 0)
-            rv = purge_digest_add(&pass->digests, *digest);
+            rv =
+                purge_digest_add(&pass->digests, (struct purge_digest){.id = data->digest, .seq = data->seq});
     return rv;
 }
 
@@ -80,7 +81,7 @@ void replica_purge_pass_adopt(struct replica_purge_pass *pass, struct replica_kv
         return;
     if (!state->needs_wipe && state->copies_n == 0) {
         state->settled_seq = state->loaded_seq;
-        replica_set_close(&pass->volume->purge.unrecorded);
+        purge_clear_unrecorded(pass->volume, log);
     }
     state->records_n = pass->next.records_n;
     state->digest = pass->next.digest;

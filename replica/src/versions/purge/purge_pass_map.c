@@ -74,20 +74,28 @@ static int subtract_history(struct replica_purge_pass *pass, const struct purge_
     return rv;
 }
 
-/* A version that was written during its purge matches only by its path. Once it is erased, nothing else identifies its copies. */
-static int note_unrecorded(struct replica_purge_pass *pass, const struct replica_entry *entry)
+/* A version that was written during its purge matches only by its path. Once it is erased, nothing else identifies its
+ * copies, so the digest of its data is stored. */
+static int note_unrecorded(struct replica_purge_pass *pass, const struct replica_entry *entry,
+                           struct replica_kv_batch *log)
 {
+    struct replica_volume *volume = pass->volume;
     const struct replica_id data = purge_digest_of_data(entry);
-    if (replica_id_is_zero(&data) || purge_digest_find(&pass->digests, data) != NULL ||
+    const struct purge_digest *known = purge_digest_find(&pass->digests, data);
+    const bool is_recorded = known != NULL && known->hlc > 0; /* The pass's own digests have no hlc. */
+
+    if (replica_id_is_zero(&data) || is_recorded ||
+        replica_set_find(&volume->purge.unrecorded, &data) != NULL ||
         REPLICA_MUTANT(PURGE_FORGETS_LATE_WRITE))
         return 0;
-    struct purge_digest *digest =
-        REPLICA_SET_ADD(&pass->volume->purge.unrecorded, struct purge_digest, &data);
-    if (digest == NULL)
-        return REPLICA_E_NOMEM;
-    digest->seq = pass->volume->purge.state.loaded_seq;
+
     pass->has_unrecorded = true;
-    return purge_digest_add(&pass->digests, *digest);
+    replica_purge_pass_note_found(pass, log); /* A further purge keeps the digests while a wipe is due. */
+    const int rv = purge_add_unrecorded(volume, &data, log);
+    if (rv != 0)
+        return rv;
+    return purge_digest_add(&pass->digests,
+                            (struct purge_digest){.id = data, .seq = volume->purge.state.loaded_seq});
 }
 
 static int erase_version(void *context, const struct purge_item *item)
@@ -102,8 +110,14 @@ static int erase_version(void *context, const struct purge_item *item)
         pass->next.copies_n += matches || purge_pass_has_data(pass, entry);
         return rv;
     }
-    rv = note_unrecorded(pass, entry);
-    if (rv == 0 && !item->version->tombstone && !replica_tag_is_target(&item->name))
+
+    /* A power failure could keep the tombstone in the map, and lose the digest in the log. So the erasure is left to the
+     * next scan, which follows a sync. */
+    rv = note_unrecorded(pass, entry, erasing->log);
+    if (rv != 0 || pass->has_unrecorded)
+        return rv;
+
+    if (!item->version->tombstone && !replica_tag_is_target(&item->name))
         rv = subtract_history(pass, item);
     map_reference_forget(&pass->volume->map, item->key, item->key_n, item->version, erasing->map);
     put_tombstone(item, erasing->map);
@@ -122,14 +136,19 @@ int replica_purge_pass_erase_map(struct replica_purge_pass *pass, struct replica
     int rv;
     map_key_start(&scan.prefix, pass->is_among_losers ? 'f' : 'e', &pass->volume->state.id);
     rv = purge_scan_some(&scan, &pass->position, PURGE_STEP_RECORDS);
-    if (rv != 0 || (pass->is_among_losers && !pass->has_unrecorded))
+    if (rv != 0)
         return rv;
-    if (pass->is_among_losers) { /* The scan may have passed copies of that data, so it starts again. */
-        pass->has_unrecorded = false;
-        pass->next.copies_n = 0;
-    }
+
     pass->is_among_losers = !pass->is_among_losers;
-    return REPLICA_E_AGAIN;
+    if (pass->is_among_losers)
+        return REPLICA_E_AGAIN;
+    if (!pass->has_unrecorded)
+        return 0;
+
+    /* The scan has left versions to erase, and may have passed copies of their data, so it starts again. */
+    pass->has_unrecorded = false;
+    pass->next.copies_n = 0;
+    return REPLICA_E_BUSY;
 }
 
 static int erase_in_layer(void *context, const struct purge_item *item)

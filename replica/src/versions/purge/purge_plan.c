@@ -140,9 +140,9 @@ int replica_purge_plan_add_erased(struct replica_purge_plan *plan, const struct 
 {
     int rv = 0;
     assert(replica_id_equal(&volume->state.id, &plan->volume));
-    REPLICA_SET_EACH (const struct purge_digest, digest, &volume->purge.unrecorded)
-        if (rv == 0 && digest->seq > plan->seq)
-            rv = insert(&plan->erased, digest->id);
+    REPLICA_SET_EACH (const struct purge_unrecorded, data, &volume->purge.unrecorded)
+        if (rv == 0 && data->seq > plan->seq)
+            rv = insert(&plan->erased, data->digest);
     return rv;
 }
 

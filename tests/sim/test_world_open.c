@@ -774,6 +774,47 @@ static void voters_stop_confirming_a_file_that_the_bucket_has_lost(void **state)
     test_three_end(&test.three);
 }
 
+/* Node 0 has left a live file to the bucket as a voter. The version expires while that node is joining the voters again, and
+ * cannot consult its catalog. */
+static void a_joining_voter_does_not_leave_an_expired_file_to_the_bucket_unchecked(void **state)
+{
+    const struct world_options options = options_of(12, configure_bucket);
+    struct test_bucket test;
+    bool may_confirm;
+    (void)state;
+    test_bucket_begin(&test, &options);
+    struct world *world = test.three.world;
+    const struct gossip_retention *retention = &world_peer(world, 0)->retention;
+    const uint64_t epoch = test_configuration(&test.three, WRITER)->epoch;
+    const struct replica_content_id open = publish(&test.three, "model", 1);
+    world_open_file(world, SERVER, &test.three.volume, &open);
+    world_run_for(world, LEASED_MS);
+
+    test_change_ask(&test.three, WRITER, (const size_t[]){1}, 1);
+    test_change_await(&test.three, WRITER, epoch + 1, GOSSIP_PHASE_FINAL);
+    world_network_set_filter(world, drop_handovers, NULL);
+    test_change_ask(&test.three, WRITER, (const size_t[]){0, 1, 2}, VOTERS);
+    world_run_for(world, LEASED_MS);
+    assert_int_equal(retention_leased_files_lacking(retention, &test.three.volume), 0);
+
+    (void)publish(&test.three, "model", 2);
+    world_run_for(world, COLLECTED_MS);
+    expect_expired(&test.three, 0, &open);
+    const struct leased_file *file = retention_leased_files_find(retention, &test.three.volume, &open);
+    assert_non_null(file);
+    assert_int_equal(
+        retention_leased_files_has_data(retention, file, &(struct gossip_update){0}, &may_confirm), 0);
+    assert_false(may_confirm);
+    assert_true(retention_leased_files_lacking(retention, &test.three.volume) >= SIZE);
+
+    /* The catalog has the file, so the change ends without a fetch. */
+    world_network_set_filter(world, NULL, NULL);
+    test_change_await(&test.three, WRITER, epoch + 2, GOSSIP_PHASE_FINAL);
+    assert_false(has(&test.three, 0, &open));
+    expect_readable(&test.three, &open);
+    test_bucket_end(&test);
+}
+
 static void a_purge_wipes_an_open_file_from_the_bucket(void **state)
 {
     const struct world_options options = options_of(13, configure_bucket);
@@ -909,6 +950,7 @@ int main(void)
         cmocka_unit_test(a_silent_voter_does_not_prolong_a_confirmation),
         cmocka_unit_test(restarted_voters_do_not_confirm_lost_data),
         cmocka_unit_test(voters_stop_confirming_a_file_that_the_bucket_has_lost),
+        cmocka_unit_test(a_joining_voter_does_not_leave_an_expired_file_to_the_bucket_unchecked),
         cmocka_unit_test(lost_files_in_a_changing_lease_do_not_delay_a_new_voter),
         cmocka_unit_test(a_voter_that_skips_its_scan_for_damage_says_so),
     };

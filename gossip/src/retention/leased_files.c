@@ -159,9 +159,14 @@ void retention_leased_files_note_path(struct gossip_retention *retention, struct
                                       struct lease_path path, struct gossip_update *update)
 {
     uint8_t key[KEY_SIZE];
+
+    /* The backlogs see to the data of live versions only. From now on the catalog decides, and it may be long before this
+     * voter can consult it. */
+    file->is_in_bucket = false;
     if (file->state == LEASED_SETTLED)
         move_file(&retention->leased, file, LEASED_UNEXAMINED);
     update->again = true;
+
     if (!merge_path(file, path))
         return;
     const char *text = file->path != NULL ? file->path : "";

@@ -803,7 +803,7 @@ static void a_joining_voter_does_not_leave_an_expired_file_to_the_bucket_uncheck
     const struct leased_file *file = retention_leased_files_find(retention, &test.three.volume, &open);
     assert_non_null(file);
     assert_int_equal(
-        retention_leased_files_has_data(retention, file, &(struct gossip_update){0}, &may_confirm), 0);
+        retention_leased_files_may_confirm(retention, file, &(struct gossip_update){0}, &may_confirm), 0);
     assert_false(may_confirm);
     assert_true(retention_leased_files_lacking(retention, &test.three.volume) >= SIZE);
 

@@ -287,13 +287,13 @@ static int answer_file(const struct gossip_retention *retention, const struct le
                        struct lease_answer *answer, struct gossip_update *update)
 {
     const uint8_t bit = (uint8_t)(1 << i % 8);
-    bool has_data;
+    bool may_confirm;
 
-    const int rv = retention_leased_files_has_data(retention, file, update, &has_data);
+    const int rv = retention_leased_files_may_confirm(retention, file, update, &may_confirm);
     if (rv != 0)
         return rv;
 
-    if (has_data || REPLICA_MUTANT(LEASE_OF_LOST_DATA))
+    if (may_confirm || REPLICA_MUTANT(LEASE_OF_LOST_DATA))
         answer->granted[i / 8] |= bit;
     else if (!file->is_lacking && !REPLICA_MUTANT(LEASE_REFUSED_EARLY))
         answer->pending[i / 8] |= bit;

@@ -164,12 +164,13 @@ struct leased_file {
     struct replica_content_id content;
     uint32_t leases_n, firm_n; /* all that list it, and those that do not yield */
     enum leased_state state;
-    bool is_expired;   /* No version referenced it when it was last examined. */
-    bool is_lacking;   /* Its last fetch has failed. That stays true while the next one runs. */
-    bool is_in_bucket; /* When it was last examined, this store lacked the data, and left it to the bucket. */
-    bool is_purged;    /* It is about to leave its leases. */
-    bool is_yielded;   /* Likewise, for lack of space. */
+    bool is_expired; /* No version referenced it when it was last examined. */
+    bool is_lacking; /* Its last fetch has failed. That stays true while the next one runs. */
+    bool is_purged;  /* It is about to leave its leases. */
+    bool is_yielded; /* Likewise, for lack of space. */
     bool is_ambiguous;
+    /* When it was last examined, this store lacked the data, and a version referenced it or the catalog covered it. */
+    bool is_left_to_bucket;
     char *path;                    /* as in lease_path; NULL: no version with a path has expired yet */
     uint64_t examined_ms;          /* by retention_leased.clock_ms */
     uint64_t present, progress_ms; /* FETCHING: the bytes that are here, and when that last changed */
@@ -250,9 +251,11 @@ int retention_leased_files_take(struct gossip_retention *retention, const struct
                                 const struct replica_content_id *content, struct leased_file **ret_file);
 void retention_leased_files_release(struct gossip_retention *retention, struct leased_file *file,
                                     struct gossip_update *update);
-/* Whether this voter or the bucket has the file's data, so that a holder may evict its copy. Errors: CORRUPT, IO, NOMEM. */
-int retention_leased_files_has_data(const struct gossip_retention *retention, const struct leased_file *file,
-                                    struct gossip_update *update, bool *ret_has);
+/* Whether this voter has the file's data or leaves it to the bucket, so that a holder may evict its copy. The data of a live
+ * version is left to the bucket without a check of the catalog. Errors: CORRUPT, IO, NOMEM. */
+int retention_leased_files_may_confirm(const struct gossip_retention *retention,
+                                       const struct leased_file *file, struct gossip_update *update,
+                                       bool *ret_may);
 /* Errors: CORRUPT, IO, NOMEM. */
 int retention_leased_files_load_paths(struct gossip_retention *retention);
 /* A version that had the content at that path has expired. */

@@ -73,7 +73,7 @@ static bool is_examination_due(const struct gossip_retention *retention, const s
 {
     if (file->state != LEASED_SETTLED || needs_no_fetch(retention, file))
         return false;
-    if (!file->is_in_bucket)
+    if (!file->is_left_to_bucket)
         return true;
     return retention->leased.clock_ms >= file->examined_ms + LEASE_RENEW_MS / 2 &&
            !REPLICA_MUTANT(LEASE_OF_LOST_OBJECT);
@@ -162,7 +162,7 @@ void retention_leased_files_note_path(struct gossip_retention *retention, struct
 
     /* The backlogs see to the data of live versions only. From now on the catalog decides, and it may be long before this
      * voter can consult it. */
-    file->is_in_bucket = false;
+    file->is_left_to_bucket = false;
     if (file->state == LEASED_SETTLED)
         move_file(&retention->leased, file, LEASED_UNEXAMINED);
     update->again = true;
@@ -214,34 +214,35 @@ int retention_leased_files_judge(const struct gossip_retention *retention, const
 
 /* Data */
 
-int retention_leased_files_has_data(const struct gossip_retention *retention, const struct leased_file *file,
-                                    struct gossip_update *update, bool *ret_has)
+int retention_leased_files_may_confirm(const struct gossip_retention *retention,
+                                       const struct leased_file *file, struct gossip_update *update,
+                                       bool *ret_may)
 {
-    *ret_has = file->is_in_bucket || needs_no_fetch(retention, file);
-    if (*ret_has || retention_kept_with_bucket(retention, &file->volume) == NULL)
+    *ret_may = file->is_left_to_bucket || needs_no_fetch(retention, file);
+    if (*ret_may || retention_kept_with_bucket(retention, &file->volume) == NULL)
         return 0;
 
     /* A new file has not been examined yet, but the data of a version is left to the bucket in any case. */
     update->reads++;
-    return replica_map_refers(retention->map, &file->volume, &file->content, ret_has);
+    return replica_map_refers(retention->map, &file->volume, &file->content, ret_may);
 }
 
-/* Sets file->is_in_bucket. With a bucket, the voters' backlogs see to the data of all versions. */
+/* Sets file->is_left_to_bucket. With a bucket, the voters' backlogs see to the data of all versions. */
 static int must_fetch(const struct gossip_retention *retention, struct leased_file *file, bool *ret_must)
 {
     int rv = 0;
 
-    file->is_in_bucket = false;
+    file->is_left_to_bucket = false;
     *ret_must = gossip_control_has_seat(retention->control, &file->volume, &retention->self) &&
                 !needs_no_fetch(retention, file) && !file->is_purged && !REPLICA_MUTANT(LEASE_WITHOUT_DATA);
     if (!*ret_must || retention_kept_with_bucket(retention, &file->volume) == NULL)
         return 0;
 
     if (file->is_expired)
-        rv = retention_kept_is_in_bucket(retention, &file->volume, &file->content, &file->is_in_bucket);
+        rv = retention_kept_is_in_bucket(retention, &file->volume, &file->content, &file->is_left_to_bucket);
     else
-        file->is_in_bucket = true;
-    *ret_must = !file->is_in_bucket;
+        file->is_left_to_bucket = true;
+    *ret_must = !file->is_left_to_bucket;
     return rv;
 }
 
@@ -352,7 +353,7 @@ uint64_t retention_leased_files_lacking(const struct gossip_retention *retention
     uint64_t bytes = 0;
     for (enum leased_state state = LEASED_UNEXAMINED; state < LEASED_STATES; state++)
         REPLICA_LIST_EACH (struct leased_file, file, &retention->leased.queues[state], link)
-            if (replica_id_equal(&file->volume, volume) && !file->is_lacking && !file->is_in_bucket)
+            if (replica_id_equal(&file->volume, volume) && !file->is_lacking && !file->is_left_to_bucket)
                 bytes += 1 + file->content.length - (state == LEASED_FETCHING ? file->present : 0);
     return bytes;
 }

@@ -267,7 +267,7 @@ static bool is_complete(const struct opened_lease *lease)
     return true;
 }
 
-/* What the answers so far say of the file at position i. The most favourable one counts. */
+/* What the answers so far say of the file at position i. A grant overrides pending, and pending overrides a refusal. */
 static enum gossip_open_state judge_file(const struct opened_lease *lease, size_t i)
 {
     bool is_answered = false, is_pending = false;

@@ -8,6 +8,7 @@
 #include "replica/view_intent.h"
 #include "replica/view_leftover.h"
 #include "sim/shared.h"
+#include "volume/quorum/writer/quorum_writer.h"
 
 #include <stdio.h>
 
@@ -48,11 +49,16 @@ static void mark(void)
     replica_view_leftover_mark(view_of(GONE), false);
 }
 
-static int commit_automatically(void)
+static struct world_call *start_automatic_commit(void)
 {
     struct gossip_peer_request request = {
         .kind = GOSSIP_PEER_COMMIT, .view = three.views[GONE], .is_automatic = true};
-    return world_call_wait(three.world, world_call_request(three.world, GONE, &request));
+    return world_call_request(three.world, GONE, &request);
+}
+
+static int commit_automatically(void)
+{
+    return world_call_wait(three.world, start_automatic_commit());
 }
 
 static bool exists(const char *path)
@@ -370,6 +376,166 @@ static void a_new_file_is_a_log_only_if_it_was_created_for_appending(void **stat
     }
 }
 
+/* Appends that lose races */
+
+#define ATTEMPT_MS 200 /* enough to hear of a loss, and to ask the sequencer again */
+
+static int note_later_append(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_intent_note_append(view, PATH("run/log"), false /* is_created */, log);
+}
+
+static void append(size_t node, const char *line)
+{
+    struct replica_buffer text = {0};
+
+    assert_int_equal(world_view_read(three.world, node, &three.views[node], "run/log", &text), 0);
+    replica_buffer_append(&text, line, strlen(line));
+    struct world_call *write = world_shared_write_start(three.world, node, &three.views[node], "run/log",
+                                                        text.data, text.size, NULL);
+    assert_int_equal(world_call_wait(three.world, write), 0);
+    assert_int_equal(world_edit(three.world, node, &three.views[node], note_later_append, NULL), 0);
+    replica_buffer_close(&text);
+}
+
+static void append_as_rival(void)
+{
+    append(NEXT, "rival\n");
+    assert_int_equal(world_view_commit(three.world, NEXT, &three.views[NEXT]), 0);
+}
+
+static void begin_append(void)
+{
+    begin(false);
+    test_publish(&three, NEXT, "run/log", "head\n");
+    assert_int_equal(world_view_reload(three.world, GONE, &three.views[GONE]), 0);
+    append(GONE, "ours\n");
+}
+
+static int hold_attempts(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context;
+    (void)to;
+    return from == GONE && module == GOSSIP_MODULE_QUORUM && type == QUORUM_SEQUENCE ? 2 /* hold */ : 0;
+}
+
+/* The commit is reconciled, and each of its attempts reaches the sequencer only when the test releases it. */
+static struct world_call *start_held_commit(void)
+{
+    mark();
+    world_network_set_filter(three.world, hold_attempts, NULL);
+    struct world_call *commit = start_automatic_commit();
+    world_run_for(three.world, ATTEMPT_MS);
+    return commit;
+}
+
+static void release_attempt(void)
+{
+    world_network_release(three.world);
+    world_run_for(three.world, ATTEMPT_MS);
+}
+
+static void finish_held_commit(struct world_call *commit)
+{
+    world_network_set_filter(three.world, NULL, NULL);
+    world_network_release(three.world);
+    assert_int_equal(world_call_wait(three.world, commit), 0);
+}
+
+static void an_append_merges_after_each_lost_race(void **state)
+{
+    (void)state;
+    begin_append();
+    leave("run/model", "last");
+
+    struct world_call *commit = start_held_commit();
+    for (int i = 0; i < 4 /* races */; i++) {
+        append_as_rival();
+        release_attempt();
+    }
+    finish_held_commit(commit);
+
+    test_see(&three, NEXT, "run/log", "head\nrival\nrival\nrival\nrival\nours\n");
+    test_see(&three, NEXT, "run/model", "last");
+    assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 0);
+    end();
+}
+
+static void a_rival_that_keeps_appending_does_not_starve_a_distant_node(void **state)
+{
+    (void)state;
+    const struct world_link slow = {.delay = {.min_ms = 100, .max_ms = 100}};
+
+    begin_append();
+    for (size_t voter = 0; voter < GONE; voter++)
+        world_link_set(three.world, GONE, voter, &slow);
+    mark();
+
+    struct world_call *commit = start_automatic_commit();
+    for (int i = 0; i < 300 /* commits */ && replica_view_leftover_exists(view_of(GONE)); i++)
+        append_as_rival();
+
+    assert_false(replica_view_leftover_exists(view_of(GONE)));
+    assert_int_equal(world_call_wait(three.world, commit), 0);
+    assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 0);
+    end();
+}
+
+/* In a busy volume, each attempt would be refused in a state that is new to the node. */
+static void commits_to_other_paths_do_not_prolong_a_real_conflict(void **state)
+{
+    (void)state;
+    begin_append();
+    leave("run/model", "torn");
+    test_publish(&three, NEXT, "run/model", "complete");
+    assert_int_equal(world_view_reload(three.world, GONE, &three.views[GONE]),
+                     0); /* The node has the rival. */
+
+    struct world_call *commit = start_held_commit();
+    for (size_t i = 1; i <= 4 /* commits */; i++) {
+        test_publish(&three, NEXT, "run/other", repeat(i, ""));
+        release_attempt();
+    }
+    assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 2);
+
+    finish_held_commit(commit);
+    see_aside("run/model", "torn");
+    end();
+}
+
+static void an_append_merges_although_another_log_is_set_aside(void **state)
+{
+    (void)state;
+    begin_append();
+    test_publish(&three, NEXT, "run/out", "one\n");
+    assert_int_equal(world_view_reload(three.world, GONE, &three.views[GONE]), 0);
+    leave("run/out", "one\ntwo\n"); /* without O_APPEND */
+    test_publish(&three, NEXT, "run/out", "of the other job");
+    append_as_rival();
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/log", "head\nrival\nours\n");
+    see_aside("run/out", "one\ntwo\n");
+    end();
+}
+
+static void an_append_that_cannot_merge_is_set_aside_alone(void **state)
+{
+    (void)state;
+    begin_append();
+    leave("run/model", "last");
+    assert_int_equal(world_edit_remove(three.world, NEXT, &three.views[NEXT], "run/log"), 0);
+    test_publish(&three, NEXT, "run/log/first", "in a directory");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/model", "last");
+    see_aside("run/log", "head\nours\n");
+    end();
+}
+
 /* Names that another writer has removed */
 
 static void remove_and_commit(size_t node, const char *path)
@@ -607,6 +773,11 @@ int main(void)
         cmocka_unit_test(a_file_that_is_no_log_is_never_set_aside_alone),
         cmocka_unit_test(a_log_does_not_hide_another_conflict),
         cmocka_unit_test(a_new_file_is_a_log_only_if_it_was_created_for_appending),
+        cmocka_unit_test(an_append_merges_after_each_lost_race),
+        cmocka_unit_test(a_rival_that_keeps_appending_does_not_starve_a_distant_node),
+        cmocka_unit_test(commits_to_other_paths_do_not_prolong_a_real_conflict),
+        cmocka_unit_test(an_append_merges_although_another_log_is_set_aside),
+        cmocka_unit_test(an_append_that_cannot_merge_is_set_aside_alone),
         cmocka_unit_test(leftovers_do_not_revive_a_renamed_directory),
         cmocka_unit_test(a_removal_spares_a_newer_version),
         cmocka_unit_test(an_explicit_commit_wins),

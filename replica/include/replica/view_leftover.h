@@ -74,9 +74,12 @@ int replica_view_leftover_drop_draft(struct replica_view *view, uint64_t draft, 
 int replica_view_leftover_set_aside(struct replica_view *view, uint64_t high, uint64_t wall_ms,
                                     struct replica_kv_batch *log);
 /* Their commit has lost, and is thawed. If only appended text files conflict, moves these into a new directory in the view's
- * root. The log kv must show the pending batch. Errors: NOTFOUND (there may be other conflicts), CORRUPT, IO, NOMEM. */
+ * root. `refused` (borrowed) is the whole path at which the commit has lost; appends to other paths stay, because the next commit
+ * may merge them. It is NULL if the view's commits merge no appends.
+ * The log kv must show the pending batch. Errors: NOTFOUND (there may be other conflicts), CORRUPT, IO, NOMEM. */
 int replica_view_leftover_set_logs_aside(struct replica_view *view, struct replica_contents *contents,
-                                         uint64_t high, uint64_t wall_ms, struct replica_kv_batch *log);
+                                         uint64_t high, const char *refused, uint64_t wall_ms,
+                                         struct replica_kv_batch *log);
 /* Borrowed. */
 const struct replica_view_leftover *replica_view_leftover_state(const struct replica_view *view);
 /* Returns each view once whose leftovers were set aside, and then NULL. */

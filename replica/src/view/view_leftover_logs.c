@@ -32,6 +32,7 @@ struct search {
     struct replica_view *view;
     struct replica_contents *contents;
     uint64_t high;
+    const char *refused;
     struct replica_path_set logs; /* relative to the view */
 };
 
@@ -92,6 +93,12 @@ static int add_log(struct search *search, const struct view_change *change)
     const int rv = check_appended_text(search, change);
     if (rv != 0)
         return rv;
+
+    /* The sequencer names only the first conflict. If this append cannot be merged either, it is named next time. */
+    if (search->refused != NULL && record->trace.intent.kind == ENTRY_APPEND &&
+        replica_bytes_compare(full.text, full.size, search->refused, strlen(search->refused)) != 0)
+        return 0;
+
     return replica_path_set_add(&search->logs,
                                 (struct replica_path){full.text + skipped, full.size - skipped});
 }
@@ -140,9 +147,10 @@ static int move_logs(struct replica_view *view, const struct replica_path_set *l
 }
 
 int replica_view_leftover_set_logs_aside(struct replica_view *view, struct replica_contents *contents,
-                                         uint64_t high, uint64_t wall_ms, struct replica_kv_batch *log)
+                                         uint64_t high, const char *refused, uint64_t wall_ms,
+                                         struct replica_kv_batch *log)
 {
-    struct search search = {.view = view, .contents = contents, .high = high};
+    struct search search = {.view = view, .contents = contents, .high = high, .refused = refused};
 
     if (!replica_view_aside_is_possible(view) || replica_view_leftover_is_incomplete(view) ||
         REPLICA_MUTANT(LEFTOVER_LOG_TAKES_ALL))

@@ -74,7 +74,7 @@ static int set_aside(struct shared_view *state)
 
     /* Without these logs, the others get another conditional commit. */
     const int rv = replica_view_leftover_set_logs_aside(state->view, state->shared->quorum->table->contents,
-                                                        UINT64_MAX, running->time.wall_ms, log);
+                                                        UINT64_MAX, NULL, running->time.wall_ms, log);
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
     return replica_view_leftover_set_aside(state->view, UINT64_MAX, running->time.wall_ms, log);

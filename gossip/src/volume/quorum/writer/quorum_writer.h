@@ -116,6 +116,7 @@ struct commit_reconcile {
     uint64_t began_ms;                /* by the wall clock */
     uint64_t seen_ms;                 /* the time of the last commit that the replica had applied then */
     uint64_t seen_hlc;                /* the highest stamp that it had applied; 0: unknown */
+    uint64_t seen_seq;                /* its apply_seq */
     struct replica_content_id wanted; /* It is being fetched for an append; length 0: none. */
     uint64_t arrived;                 /* bytes of it */
     bool has_conditions;              /* It has added some … */
@@ -239,7 +240,7 @@ int quorum_writer_reconcile_add_conditions(const struct gossip_quorum *quorum, s
 /* A majority is ready. Whether the commit has to be repeated with conditions. */
 bool quorum_writer_reconcile_is_late(const struct gossip_quorum *quorum, const struct commit *commit);
 /* The sequencer has refused the commit, and this node has the rival. Whether a repetition can succeed. */
-bool quorum_writer_reconcile_may_repeat(const struct commit *commit);
+bool quorum_writer_reconcile_may_repeat(const struct gossip_quorum *quorum, const struct commit *commit);
 int quorum_writer_reconcile_repeat(struct gossip_quorum *quorum, struct commit *commit,
                                    struct gossip_update *update);
 /* Whether the commit needs that content for a merged file. */

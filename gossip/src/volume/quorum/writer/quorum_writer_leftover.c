@@ -106,8 +106,9 @@ int quorum_writer_leftover_set_aside(const struct gossip_quorum *quorum, struct 
                                      struct replica_view *view, struct gossip_update *update)
 {
     /* Without these logs, the others get another conditional commit. */
-    const int rv = replica_view_leftover_set_logs_aside(
-        view, quorum->table->contents, commit->leftover_generation, quorum->time.wall_ms, &update->log);
+    const int rv =
+        replica_view_leftover_set_logs_aside(view, quorum->table->contents, commit->leftover_generation,
+                                             commit->conflict.path, quorum->time.wall_ms, &update->log);
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
 

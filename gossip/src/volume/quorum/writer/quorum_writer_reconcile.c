@@ -74,6 +74,7 @@ static int begin_work(const struct gossip_quorum *quorum, struct commit *commit,
     reconcile->began_ms = quorum->time.wall_ms;
     reconcile->seen_ms = state->last_commit_ms;
     reconcile->seen_hlc = replica_vector_covers(&state->applied, &state->stored) ? state->hlc_high : 0;
+    reconcile->seen_seq = state->applied_seq;
     reconcile->is_wary |= has_neighbor(quorum, commit);
     commit->progress_at_ms = quorum->time.now_ms;
     return reconcile->work == NULL ? REPLICA_E_NOMEM : 0;
@@ -204,6 +205,10 @@ int quorum_writer_reconcile_add_conditions(const struct gossip_quorum *quorum, s
     if (result_of(commit)->has_merged)
         (void)replica_vector_join(&commit->deps, &result_of(commit)->applied);
 
+    /* Such a commit has its conditions already, but is repeated like any other if it loses a race. */
+    if (reconcile->policy == REPLICA_RECONCILE_MERGE)
+        commit->wants_turn = result_of(commit)->needs_conditions;
+
     if (replica_reconcile_is_guarded(reconcile->policy) || reconcile->is_plain)
         return 0;
 
@@ -261,7 +266,30 @@ static int count_condition(void *context, const struct replica_condition *condit
     return 0;
 }
 
-bool quorum_writer_reconcile_may_repeat(const struct commit *commit)
+/* Whether the commit was refused for a version that its reconciliation lacked. Commits to other paths do not count, or a real
+ * conflict would be repeated for as long as the volume is busy. */
+static bool has_lost_race(const struct gossip_quorum *quorum, const struct commit *commit)
+{
+    const struct attached_volume *attached = attached_volume_find(quorum->table, &commit->volume);
+    const struct replica_target_name name = {.target = REPLICA_TARGET_PATH,
+                                             .path = {commit->conflict.path, strlen(commit->conflict.path)}};
+    struct replica_version version = {0};
+
+    if (attached == NULL || replica_vector_covers(&result_of(commit)->applied, &commit->sequence.refused_at))
+        return false;
+
+    /* A refusal does not name a file with hard links. */
+    if (name.path.size == 0)
+        return true;
+
+    const int rv = replica_map_get(replica_volume_map(attached->volume), &name,
+                                   replica_volume_state(attached->volume)->applied_seq, &version);
+    const bool is_new = rv == 0 && version.apply_seq > commit->reconcile.seen_seq;
+    replica_version_close(&version);
+    return is_new;
+}
+
+bool quorum_writer_reconcile_may_repeat(const struct gossip_quorum *quorum, const struct commit *commit)
 {
     const struct commit_reconcile *reconcile = &commit->reconcile;
     uint64_t given_n = 0;
@@ -270,9 +298,9 @@ bool quorum_writer_reconcile_may_repeat(const struct commit *commit)
     if (!reconcile->is_done || commit->callers_n == 0 || reconcile->repeats == REPEATS_MAX)
         return false;
 
-    /* Leftovers may have lost only because of a log. The replica has the rival now, so one more attempt shows that. */
+    /* The replica has the rival now, and the next attempt may merge with it. Files are set aside only for a known rival. */
     if (reconcile->policy == REPLICA_RECONCILE_MERGE)
-        return result_of(commit)->needs_conditions && reconcile->repeats == 0;
+        return result_of(commit)->needs_conditions && has_lost_race(quorum, commit);
 
     /* A caller has to hear of the failure of its own conditions. */
     if (reconcile->has_conditions)
@@ -322,10 +350,10 @@ void quorum_writer_reconcile_end(struct commit *commit, struct gossip_update *up
 
     stop_fetching(commit, update);
     replica_view_reconcile_destroy(&reconcile->work);
-    if (reconcile->has_conditions) {
+    if (reconcile->has_conditions)
         commit->conditions.size = reconcile->given_size;
+    if (reconcile->is_done)
         commit->wants_turn = false;
-    }
 
     /* A repetition is for the same callers. */
     if (commit->callers_n > 0)

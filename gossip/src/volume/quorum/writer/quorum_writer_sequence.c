@@ -188,7 +188,7 @@ int quorum_writer_sequence_lose(struct gossip_quorum *quorum, struct commit *com
     if (attached == NULL || REPLICA_MUTANT(CONFLICT_BEFORE_VISIBLE) ||
         replica_vector_covers(&replica_volume_state(attached->volume)->applied,
                               &commit->sequence.refused_at)) {
-        if (quorum_writer_reconcile_may_repeat(commit))
+        if (quorum_writer_reconcile_may_repeat(quorum, commit))
             return quorum_writer_reconcile_repeat(quorum, commit, update);
         describe_conflict(quorum, commit, reason);
         return quorum_writer_end_fail(quorum, commit, REPLICA_E_CONFLICT, reason, update);

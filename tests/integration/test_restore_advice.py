@@ -160,6 +160,7 @@ class Advice(unittest.TestCase):
 
         (directory,) = re.findall(r"moved to (/lost\+found-[\w-]+)", said.decode())
         self.assertEqual((self.published("model"), self.published(f"{directory}/model")), (GOOD, HALF))
+        self.assertIn(f"  {directory}/model\n", said.decode())
 
     def test_a_shared_run_that_outlives_its_node_suggests_no_commit(self) -> None:
         run = self.begin_stalled_save(":shared", "--timeout", "8")  # It also limits the start of the run.

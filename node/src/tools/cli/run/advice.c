@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #define ASIDES_MAX 4 /* directories that are named; the ranks of a job may have made hundreds */
+#define ASIDE_FILES_MAX 8 /* that are named in each; a user has to read them all */
 
 /* The unpublished changes of earlier runs. */
 struct leftovers {
@@ -250,6 +251,33 @@ void advice_tell_killed(struct cli *cli, const struct mount_words *words, const 
     replica_path_set_close(&refused);
 }
 
+/* Names the files below `directory`, a path of the view. *files_n counts them, and stops at one above the limit. */
+static void name_aside_files(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
+                             const char *directory, size_t *files_n)
+{
+    struct cli_value *list = NULL;
+
+    (void)cli_call_bare(cli->remora, "fs.list",
+                        FIELDS(field_id("view", view->id), field_text("path", directory),
+                               field_uint("limit", ASIDE_FILES_MAX + 1)),
+                        -1, &list);
+
+    CLI_EACH (entry, list, "entries") {
+        char path[REPLICA_PATH_MAX + REPLICA_NAME_MAX + 2];
+        if (*files_n > ASIDE_FILES_MAX)
+            break;
+
+        snprintf(path, sizeof path, "%s/%s", directory, cli_value_text(entry, "name"));
+        if (strcmp(cli_value_text(entry, "kind"), "directory") == 0)
+            name_aside_files(cli, words, view, path, files_n);
+        else if (++*files_n > ASIDE_FILES_MAX)
+            offer("and more");
+        else
+            offer("%s%s/%s", words->sub[0] != '\0' ? "/" : "", words->sub, path);
+    }
+    cli_value_destroy(&list);
+}
+
 /* A node that has stopped since cannot report what it has set aside, so the directories are found by their
  * names. Other jobs may have left some too. */
 void advice_tell_aside(struct cli *cli, const struct mount_words *words, const struct remora_view *view,
@@ -266,10 +294,14 @@ void advice_tell_aside(struct cli *cli, const struct mount_words *words, const s
 
     CLI_EACH (entry, list, "entries") {
         const char *name = cli_value_label(entry, "name");
-        if (is_aside_of(view, name))
-            cli_warn("%s: unfinished or conflicting files were moved to %s%s/%s; their committed versions "
-                     "are intact",
-                     words->volume, words->sub[0] != '\0' ? "/" : "", words->sub, name);
+        size_t files_n = 0;
+        if (!is_aside_of(view, name))
+            continue;
+
+        cli_warn("%s: unfinished or conflicting files were moved to %s%s/%s; their committed versions "
+                 "are intact",
+                 words->volume, words->sub[0] != '\0' ? "/" : "", words->sub, name);
+        name_aside_files(cli, words, view, name, &files_n);
     }
     cli_value_destroy(&list);
 }

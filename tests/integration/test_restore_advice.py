@@ -132,6 +132,16 @@ class Advice(unittest.TestCase):
         self.voter.cli("restore", self.suggested_version(said), "/")
         self.assertEqual(self.published("model"), b"good")
 
+    def test_a_failed_run_never_names_the_commit_of_another_job(self) -> None:
+        """The other job is on the same node, and commits last."""
+        other = f"echo | {self.node.program} put -q --force v - /theirs"
+        self.assertNotIn(b"explicit commit", self.run_script("", f'{other}; echo row >>"$0"; exit 1'))
+
+        own = f"{self.node.program} commit {self.place}"
+        said = self.run_script("", f'echo row >>"$0"; {own}; {other}; echo row >>"$0"; exit 1')
+        _, ours, *_ = (commit["commit"] for commit in self.log() if not commit["background"])
+        self.assertEqual(self.suggested_version(said), f"v@{ours}")
+
     def test_a_failed_run_prints_the_commands_that_restore_the_files_which_it_replaced_last(self) -> None:
         """Another job on this node commits too. Restoring the log would remove other jobs' lines, and restoring a file that is changed in place could damage a database."""
         for options, top in ("", ""), (":shared", ""), (":sub=job 7", "job 7/"):

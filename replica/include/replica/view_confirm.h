@@ -12,4 +12,10 @@
  * replica, and may be NULL. */
 bool replica_view_confirm_is_due(const struct replica_view *view, const struct replica_volume *volume);
 
+/* The view's last commit, which has just succeeded, was explicit. This only serves advice, so it is kept in memory. */
+void replica_view_confirm_note_explicit(struct replica_view *view);
+/* Finds that commit, to which a user can return. Errors: NOTFOUND (there is none, or the view has not committed since). */
+int replica_view_confirm_find_restore_point(const struct replica_view *view, struct replica_id *ret_commit,
+                                            uint64_t *ret_time_ms);
+
 #endif

@@ -141,6 +141,7 @@ struct replica_view {
     struct view_generations generations;
     struct view_commit frozen; /* info.commit != NONE */
     struct view_commit last;   /* the newest committed one: bases of what was written while it was frozen */
+    struct view_commit last_explicit;     /* replica/view_confirm.h; zero: none since the view was loaded */
     struct view_commit own[VIEW_OWN_MAX]; /* oldest first */
     size_t own_n;
     uint64_t forgotten_hlc;   /* of the stamp of the commit that VIEW_FORGOTTEN stands for */

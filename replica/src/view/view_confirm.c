@@ -1,6 +1,7 @@
 #include "replica/view_confirm.h"
 
 #include "replica/delta.h"
+#include "replica/error.h"
 #include "view/view.h"
 
 #include <assert.h>
@@ -34,4 +35,22 @@ bool replica_view_confirm_is_due(const struct replica_view *view, const struct r
     if (volume == NULL || view->last.dot.seq == 0)
         return false;
     return !is_known_explicit(volume, &view->last);
+}
+
+void replica_view_confirm_note_explicit(struct replica_view *view)
+{
+    view->last_explicit = view->last;
+}
+
+int replica_view_confirm_find_restore_point(const struct replica_view *view, struct replica_id *ret_commit,
+                                            uint64_t *ret_time_ms)
+{
+    const struct replica_id *commit = &view->last_explicit.stamp.commit;
+
+    if (replica_id_is_zero(commit) || replica_id_equal(commit, &view->last.stamp.commit))
+        return REPLICA_E_NOTFOUND;
+
+    *ret_commit = *commit;
+    *ret_time_ms = view->last_explicit.time_ms;
+    return 0;
 }

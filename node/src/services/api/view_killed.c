@@ -1,5 +1,6 @@
 #include "services/api/view_killed.h"
 
+#include "replica/view_confirm.h"
 #include "replica/view_overwritten.h"
 
 #include "replica/view_refused.h"
@@ -30,6 +31,20 @@ static void pack_overwritten(struct api_pack *out, const struct replica_view *vi
     api_pack_end(out);
 }
 
+static void pack_restore_point(struct api_pack *out, const struct replica_view *view)
+{
+    struct replica_id commit;
+    uint64_t time_ms;
+
+    if (replica_view_confirm_find_restore_point(view, &commit, &time_ms) != 0)
+        return;
+
+    api_pack_map(out, "restore_point");
+    api_pack_hex(out, "commit", commit.bytes, sizeof commit.bytes);
+    api_pack_uint(out, "time_ms", time_ms);
+    api_pack_end(out);
+}
+
 /* After an error of the store, the lists are shorter. */
 void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
 {
@@ -53,6 +68,7 @@ void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
     pack_paths(out, "refused", &refused);
     pack_paths(out, "unfinished_paths", replica_view_unfinished_moved(view));
     pack_overwritten(out, view);
+    pack_restore_point(out, view);
 
     replica_path_set_close(&abandoned);
     replica_path_set_close(&torn);

@@ -6,7 +6,7 @@
 
 #include "replica/view_unfinished.h"
 
-/* Adds the lists `abandoned`, `torn`, `unfinished_paths` and `overwritten` to a row of view.list, unless they are empty. */
+/* Adds the lists `abandoned`, `torn`, `unfinished_paths` and `overwritten`, and the map `restore_point`, to a row of view.list, unless they are empty. */
 void api_view_killed_pack(struct api_pack *out, struct replica_view *view);
 /* Adds the lists `partial` and `omitted` to the answer of a commit, unless they are empty. `abandoned` are the
  * files that the view had before that commit. `aside` is the directory that the commit has made for them, or "". */

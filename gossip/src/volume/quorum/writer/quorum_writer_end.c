@@ -4,6 +4,7 @@
 #include "gossip/answer.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_confirm.h"
 
 #include <assert.h>
 #include <string.h>
@@ -173,6 +174,8 @@ int quorum_writer_end_succeed(struct gossip_quorum *quorum, struct commit *commi
         rv = replica_volume_commit(attached->volume, &committed, &update->log, &rose);
     if (rv != 0)
         return rv;
+    if (view != NULL && !commit->is_background)
+        replica_view_confirm_note_explicit(view);
     commit->dot = *dot;
     if (commit->role == COMMIT_MERGED)
         quorum_group_attempt_committed(quorum, commit, update);

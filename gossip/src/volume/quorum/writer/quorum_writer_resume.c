@@ -34,6 +34,7 @@ int quorum_writer_resume(struct gossip_quorum *quorum, struct commit *commit,
     commit->op_count = delta.op_count;
     commit->byte_count = delta.byte_count;
     commit->tag = delta.tag;
+    commit->is_background = delta.is_background;
     if (delta.ops == NULL)
         commit->ops_content = delta.ops_content;
     quorum_writer_enter(commit, COMMIT_PREPARING);

@@ -1,7 +1,6 @@
 #include "tools/cli/run/replaced.h"
 
 #include "platform/process/quote.h"
-#include "tools/cli/mount/last_explicit.h"
 #include "tools/cli/output/format.h"
 #include "tools/cli/view.h"
 
@@ -81,47 +80,44 @@ static void name_file(struct search *search, const char *path)
     cli_value_destroy(&history);
 }
 
-static void name_overwritten(void *context, const struct cli_value *view)
+/* A checkpoint of several files is consistent only at the job's own commit. One from before the run would undo all of
+ * the run's saves. In a shared mount, the commit of each closed file looks like an explicit one. */
+static bool is_own_restore_point(const struct search *search, const struct cli_value *point)
+{
+    return !search->words->options.shared && cli_value_number(point, "time_ms") >= search->began_ms;
+}
+
+static void suggest_for_view(void *context, const struct cli_value *view)
 {
     struct search *search = context;
+    const char *volume = search->words->volume;
     const struct replica_id id = cli_value_id(view, "view");
     if (memcmp(id.bytes, search->view->id, sizeof id.bytes) != 0)
         return;
 
     CLI_EACH (path, view, "overwritten")
         name_file(search, cli_value_text(path, NULL));
-}
 
-/* A checkpoint of several files is consistent only at the job's own commit. One from before the run would undo all of
- * the run's saves. In the log of a shared mount, the commit of each closed file looks like an explicit one. */
-static bool find_own_commit(const struct search *search, uint64_t began_ms, struct cli_last_explicit *last)
-{
-    if (search->words->options.shared ||
-        cli_last_explicit_find(search->cli, search->words->volume, last) != 0)
-        return false;
-    return last->commit[0] != '\0' && last->time_ms >= began_ms && last->later_n > 0;
+    const struct cli_value *point = cli_value_get(view, "restore_point");
+    if (point != NULL && is_own_restore_point(search, point)) {
+        if (search->named_n == 0)
+            introduce(search);
+        cli_say(search->cli,
+                "  `remora restore %s@%s PATH` returns PATH to the job's last explicit commit (%s)", volume,
+                cli_value_text(point, "commit"), CLI_TIME(cli_value_number(point, "time_ms")));
+    } else if (search->named_n > 0) {
+        cli_say(search->cli,
+                "  `remora log %s PATH` lists all versions of a file, and `remora restore %s@COMMIT PATH` "
+                "restores one; go further back if an earlier run has failed too",
+                volume, volume);
+    }
 }
 
 void replaced_suggest_restore(struct cli *cli, const struct mount_words *words,
                               const struct remora_view *view, uint64_t began_ms)
 {
     struct search search = {.cli = cli, .words = words, .view = view, .began_ms = began_ms};
-    struct cli_last_explicit last = {.later_n = 0};
-    const char *volume = words->volume;
 
-    if (cli->quiet)
-        return;
-    (void)cli_view_each(cli, &(struct cli_view_query){0}, name_overwritten, &search);
-
-    if (find_own_commit(&search, began_ms, &last)) {
-        if (search.named_n == 0)
-            introduce(&search);
-        cli_say(cli, "  `remora restore %s@%s PATH` returns PATH to the last explicit commit (%s)", volume,
-                last.commit, CLI_TIME(last.time_ms));
-    } else if (search.named_n > 0) {
-        cli_say(cli,
-                "  `remora log %s PATH` lists all versions of a file, and `remora restore %s@COMMIT PATH` "
-                "restores one; go further back if an earlier run has failed too",
-                volume, volume);
-    }
+    if (!cli->quiet)
+        (void)cli_view_each(cli, &(struct cli_view_query){0}, suggest_for_view, &search);
 }

@@ -126,8 +126,8 @@ struct node_mount_info {
     uint64_t device;            /* its st_dev; 0: unknown */
     uint64_t since_ms;          /* the wall time at which this node began or resumed it */
 };
-/* Visits those that are mounted, newest first. *cursor starts at 0, and is valid only until a mount ends. False: there are
- * no more. */
+/* Visits those that are mounted, newest first. *cursor starts at 0. The cursor is opaque. Do not keep it beyond this step of
+ * the loop. False: there are no more. */
 bool node_mounts_next(const struct node_mounts *mounts, size_t *cursor, struct node_mount_info *ret_info);
 /* Whether the node is about to make a mount of its own accord. One that has failed, or has no volume, does not count. */
 bool node_mounts_are_pending(const struct node_mounts *mounts);

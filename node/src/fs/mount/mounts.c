@@ -166,8 +166,9 @@ void mounts_set_view(struct node_mount *mount, const struct replica_id *view)
     replica_table_remove(by_view, &mount->slot);
     mount->origin.view = *view;
 
+    /* Adding fails only if the table has no chains, and a removal never frees them. */
     const int rv = replica_table_add(by_view, &mount->slot, hash_view(view));
-    assert(rv == 0); /* Only a table's first item needs memory. */
+    assert(rv == 0);
 }
 
 void mounts_unlist(struct node_mount *mount)

@@ -68,8 +68,8 @@ static int find_users(struct stop *stop)
     return 0;
 }
 
-/* Returns "" if none was found. */
-static const char *name_user(const struct stop *stop, const struct cli_value *mount)
+/* Names a process that uses the mount. Returns "" if none was found. */
+static const char *name_process(const struct stop *stop, const struct cli_value *mount)
 {
     size_t i = 0;
 
@@ -91,11 +91,11 @@ static int check_unused(struct stop *stop, const struct cli_value *view)
                                cli_value_bool(mount, "referenced");
 
     const char *path = cli_value_text(mount, "path");
-    const char *user = name_user(stop, mount);
-    if (user[0] == '\0' && !is_of_program)
+    const char *process = name_process(stop, mount);
+    if (process[0] == '\0' && !is_of_program)
         return 0;
     return cli_fail(CLI_BUSY, "the mount of %s at %s is in use by %s", cli_value_text(mount, "volume"), path,
-                    user[0] != '\0' ? user : "a running program");
+                    process[0] != '\0' ? process : "a running program");
 }
 
 static unsigned long long count_changes(const struct cli_value *view)

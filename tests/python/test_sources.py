@@ -98,6 +98,33 @@ def test_an_existing_name_with_brackets_is_treated_like_any_other(fs, volume, me
     assert results[0] == results[1]
 
 
+@pytest.mark.parametrize("source, target, recursive", [
+    ("NAME.txt", "new", False), ("NAME.txt", "out/new", True), ("NAME/f", "new", False), ("NAME", "new", False),
+    ("NAME.txt", "new/", False), ("NAME", "new", True), ("NAME", "new/", True), ("NAME", "out", True), ("NAME/", "out", True),
+    (["NAME.txt", "z*"], "out", False), (["z", "NAME.txt"], ["first", "second"], False)])
+def test_an_existing_local_name_with_brackets_is_put_like_any_other(fs, volume, tmp_path, source, target, recursive):
+    def below(top, paths, name=""):
+        return [below(top, path, name) for path in paths] if isinstance(paths, list) else f"{top}/{paths.replace('NAME', name)}"
+
+    results = []
+    for top, name in (f"{volume.name}/one", "r[1]"), (f"{volume.name}/two", "plain"):
+        for path in "NAME.txt", "NAME/f", "NAME/d/g", "r1.txt", "r1/f", "z":
+            file = tmp_path / path.replace("NAME", name)
+            file.parent.mkdir(parents=True, exist_ok=True)
+            file.write_text(path)
+        fs.pipe(f"{top}/out/k", b"kept")
+        fs.put(below(tmp_path, source, name), below(top, target), recursive=recursive)
+        results.append({path.replace(name, "NAME"): data for path, data in files_below(fs, top).items()})
+    assert results[0] == results[1]
+
+
+def test_a_local_name_with_brackets_that_does_not_exist_is_a_pattern(fs, volume, tmp_path):
+    for name in "r1", "r2", "r3":
+        (tmp_path / name).write_text(name)
+    fs.put(f"{tmp_path}/r[12]", f"{volume.name}/out/")
+    assert sorted(files_below(fs, f"{volume.name}/out").values()) == [b"r1", b"r2"]
+
+
 def test_unsorted_lists_are_paired_in_their_order(fs, volume, tmp_path):
     def paths(directory):
         return [f"{directory}/b", f"{directory}/a"]

@@ -18,6 +18,7 @@ from __future__ import annotations
 import contextlib
 import errno
 import functools
+import inspect
 import itertools
 import logging
 import os
@@ -34,8 +35,9 @@ from fsspec import __version__ as _fsspec_version  # type: ignore
 from fsspec.callbacks import NoOpCallback  # type: ignore
 from fsspec.compression import compr  # type: ignore
 from fsspec.core import get_compression  # type: ignore
+from fsspec.implementations.local import LocalFileSystem  # type: ignore
 from fsspec.spec import AbstractBufferedFile, AbstractFileSystem  # type: ignore
-from fsspec.utils import isfilelike, stringify_path  # type: ignore
+from fsspec.utils import isfilelike, other_paths, stringify_path  # type: ignore
 
 from . import caches, origins
 from .connection import default_socket
@@ -51,6 +53,7 @@ from .writers import CompressingWriter, Mode, TextWriter, abandoning
 
 _log = logging.getLogger("remora")
 _SORTS_SOURCES = [int(number) for number in re.findall(r"\d+", _fsspec_version)] < [2023, 9]
+_FLATTENS_LISTS = "flatten" in inspect.signature(other_paths).parameters
 _TYPES = {"file": "file", "directory": "directory", "symlink": "link"}
 
 # The views that the running call has opened, by socket and volume. None: each lookup opens its own.
@@ -132,7 +135,7 @@ class _Pairing:
     def __init__(self, fs: RemoraFileSystem, source: Any = None) -> None:
         self.pairs: list[tuple[Any, Any]] = []
         self._fs, self._source = fs, source
-        is_literal = isinstance(source, str) and fs._is_literal(source)
+        is_literal = isinstance(source, str) and _is_literal(fs, source)
         # fsspec gets this source, because it would choose the targets of a pattern for the real one.
         self.source = source.translate(str.maketrans("[?", "__")) if is_literal else source
 
@@ -167,6 +170,24 @@ def _align(sources: Any, targets: Any, normalize: Callable[[str], str]) -> tuple
         order = sorted(range(len(sources)), key=lambda i: normalize(sources[i]))
         return [sources[i] for i in order], [targets[i] for i in order]
     return sources, targets
+
+
+def _is_literal(fs: AbstractFileSystem, path: str) -> bool:
+    return has_magic(path) and "*" not in path and fs.exists(path)
+
+
+def _expand(fs: AbstractFileSystem, paths: list[str], recursive: bool, maxdepth: int | None, **options: Any) -> list[str]:
+    """As fsspec's `expand_path`, but an existing name with brackets or a question mark is not a pattern."""
+    found = {path for path in paths if _is_literal(fs, path)}
+    others = [path for path in paths if path not in found]
+    for path in list(found) if recursive else ():
+        found.update(fs.find(path, maxdepth=maxdepth, withdirs=True))
+    try:
+        found.update(AbstractFileSystem.expand_path(fs, others, recursive, maxdepth, **options))
+    except FileNotFoundError:
+        if not found:
+            raise
+    return sorted(found)
 
 
 def _resolve(edits: Edits, place: Place) -> Place:
@@ -365,23 +386,10 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
     def sizes(self, paths: Iterable[str]) -> list[int]:
         return [self.size(path) for path in paths]
 
-    def _is_literal(self, path: str) -> bool:
-        return has_magic(path) and "*" not in path and self.exists(path)
-
     @_one_snapshot()
     def expand_path(self, path: Any, recursive: bool = False, maxdepth: int | None = None, **options: Any) -> list[str]:
-        """An existing name with brackets or a question mark is not a pattern."""
         paths = self._strip_protocol(_as_list(path) if isinstance(path, (str, os.PathLike)) else list(path))
-        found = set(filter(self._is_literal, paths))
-        others = [one for one in paths if one not in found]
-        for one in list(found) if recursive else ():
-            found.update(self.find(one, maxdepth=maxdepth, withdirs=True))
-        try:
-            found.update(super().expand_path(others, recursive, maxdepth, **options))
-        except FileNotFoundError:
-            if not found:
-                raise
-        return sorted(found)
+        return _expand(self, paths, recursive, maxdepth, **options)
 
     # Reading whole files and ranges
 
@@ -478,12 +486,36 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
         self, lpath: Any, rpath: Any, recursive: bool = False, callback: Any = None, *arguments: Any, **options: Any
     ) -> None:
         lpath, rpath = _align(lpath, rpath, os.path.abspath)
-        pairing = _Pairing(self)
-        AbstractFileSystem.put(pairing, lpath, rpath, recursive, NoOpCallback(), *arguments, **options)
+        pairing, local = _Pairing(self), LocalFileSystem()
+        if any(_is_literal(local, local._strip_protocol(path)) for path in _as_list(lpath)):
+            pairing.pairs = self._pair_literal(lpath, rpath, recursive, arguments[0] if arguments else options.get("maxdepth"))
+        else:
+            AbstractFileSystem.put(pairing, lpath, rpath, recursive, NoOpCallback(), *arguments, **options)
         options.pop("maxdepth", None)
 
         last_pairs = {target: (source, target) for source, target in pairing.pairs}  # as in `pipe`
         self._upload(report_each(list(last_pairs.values()), callback), options)
+
+    def _pair_literal(self, lpath: Any, rpath: Any, recursive: bool, maxdepth: int | None) -> list[tuple[str, str]]:
+        """Assigns the targets that fsspec's `put` gives to ordinary names. That method expands its sources in a file system of
+        its own, so `_Pairing` cannot keep it from reading a name as a pattern."""
+        local, target = LocalFileSystem(), self._strip_protocol(_as_text(rpath))
+        named = [local._strip_protocol(path) for path in _as_list(lpath)]
+        if isinstance(lpath, list) and isinstance(target, list):
+            return list(zip(named, target))
+
+        sources = _expand(local, named, recursive, maxdepth)
+        is_into_directory = isinstance(target, str) and self.isdir(target)
+        if not _FLATTENS_LISTS:  # These older versions also ignore trailing slashes.
+            return list(zip(sources, other_paths(sources, target, exists=is_into_directory)))
+
+        if not isinstance(lpath, str):
+            return list(zip(sources, other_paths(sources, target, flatten=True)))
+
+        if not recursive or maxdepth is not None:
+            sources = [source for source in sources if not local.isdir(source)]
+        keeps_name = (is_into_directory or str(rpath).endswith("/")) and not lpath.endswith("/")
+        return list(zip(sources, other_paths(sources, target, exists=keeps_name))) if sources else []
 
     def _upload(self, transfers: Iterable[Transfer], options: dict[str, Any]) -> None:
         volumes: set[str] = set()  # that are known to exist
@@ -695,7 +727,7 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             pairs = [pair for one, to in zip(path1, path2) for pair in self._pair_move(one, to, maxdepth, listed=True)]
         elif isinstance(path1, list) or isinstance(path2, list) or (has_magic(path1) and not self.exists(path1)):
             for path in _as_list(path1):  # fsspec would skip a missing source, and the entries of a directory.
-                if (not has_magic(path) or self._is_literal(path)) and self._info(path, follow=False)["type"] == "directory" and not recursive:
+                if (not has_magic(path) or _is_literal(self, path)) and self._info(path, follow=False)["type"] == "directory" and not recursive:
                     raise IsADirectoryError(errno.EISDIR, "pass recursive=True to move a directory in a list", path)
             pairs = self._pair(path1, path2, recursive, maxdepth)
         else:

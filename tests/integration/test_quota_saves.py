@@ -9,13 +9,14 @@ from collections.abc import Iterator
 
 import remora
 from mounting import FUSE, mounted
-from quotas import MIB, names
+from quotas import FULL, MIB, names
 from releases import restart
 from remora import wait_for
 
 SIZE = 2_000_000  # The quota has space for one such checkpoint, and for half of another.
 OLD, NEW = os.urandom(SIZE), os.urandom(SIZE)
 REASON = b"is not published, because a write to it was refused"
+UNDONE = b"the removal of ck1 was undone"
 
 
 @unittest.skipUnless(FUSE, "needs /dev/fuse")
@@ -74,7 +75,9 @@ class RefusedSaves(remora.AloneTest):
         for job, others in jobs.items():
             with self.subTest(job):
                 self.create()
-                self.assert_refused(self.run_job(job))
+                done = self.run_job(job)
+                self.assert_refused(done)
+                self.assertIn(UNDONE, done.stderr)
                 self.assertEqual([name.rstrip("/") for name in self.files()], sorted(["ck1", *others]))
                 self.assert_has("ck1", OLD)
 
@@ -122,6 +125,7 @@ class RefusedSaves(remora.AloneTest):
                 done = self.run_in_full_volume(job)
                 self.assertEqual((done.returncode, self.files()), (1, [kept]), done.stderr)
                 self.assertIn(b"a write to ck2 was refused, because the volume is at its quota", done.stderr)
+                self.assertIn(f"the removal of {kept} was undone".encode(), done.stderr)
                 self.assert_has(kept, OLD)
 
     def test_a_job_goes_on_in_a_full_volume(self) -> None:
@@ -134,6 +138,7 @@ class RefusedSaves(remora.AloneTest):
             with self.subTest(job):
                 done = self.run_in_full_volume(job)
                 self.assertEqual((done.returncode, self.files()), (0, files), done.stderr)
+                self.assertNotIn(b"undone", done.stderr)
 
     def test_a_full_volume_keeps_a_renamed_directory(self) -> None:
         # A large directory moves by one record. The quota refuses the whole commit of the last job, with its rename.
@@ -154,6 +159,7 @@ class RefusedSaves(remora.AloneTest):
         done = self.run_in_full_volume("cp ../new ck2; cp ../new ck3; rm ck1 ck2", ":commit=success")
         self.assertEqual((done.returncode, self.files()), (1, ["ck1"]), done.stderr)
         self.assertIn(b"a write to ck3 was refused", done.stderr)
+        self.assertNotIn(b"was undone", done.stderr)  # The node keeps the job's changes.
 
     def test_a_full_mount_keeps_the_last_checkpoint_to_its_end(self) -> None:
         for restarts in False, True:
@@ -166,8 +172,44 @@ class RefusedSaves(remora.AloneTest):
                     if restarts:
                         restart(self.node, remora.REMORA)
                         wait_for("the volume is served", lambda: self.node.cli("ls", self.volume, check=None).returncode == 0)
-                    self.node.cli("umount", self.top)
+
+                    # The restart has already ended the first mount, and undone its removal.
+                    self.assertEqual(UNDONE in self.node.cli("umount", self.top).stderr, not restarts)
                 self.assertEqual(self.files(), ["ck1"])
+
+    def test_the_advice_for_waiting_removals_works(self) -> None:
+        self.create()
+        self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+        with self.mount():
+            self.shell("! touch ck2 && rm ck1")
+            for command in "status", "mounts":
+                advice = self.node.cli(command, check=None).stdout.decode()
+                self.assertIn("the removal of ck1 waits, because the quota has refused a save", advice)
+                self.assertIn(f"`remora commit {self.top}` publishes", advice)
+
+            self.node.cli("commit", self.top)
+            self.assertEqual(self.files(), [])
+            self.assertNotIn(b"removal", self.node.cli("mounts").stdout)
+            self.assertEqual(self.node.cli("umount", self.top).stderr, b"")
+
+    def test_a_commit_that_needs_the_waiting_removals_says_so(self) -> None:
+        for ending in "commit", "umount":
+            self.create()
+            self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))
+            with self.subTest(ending), self.mount():
+                self.shell("! touch ck2 && rm ck1 && echo 2 >step")
+                wait_for("the commit fails", lambda: b"over its quota" in self.node.cli("status", check=None).stdout)
+                self.assertRegex(self.node.cli("status", check=1).stdout, rb"over its\s+quota[^`]*`remora\s+commit\s+DIR`")
+
+                if ending == "commit":
+                    self.node.cli("commit", self.top)
+                    self.assertEqual(self.files(), ["step"])
+                else:
+                    message = self.node.cli("umount", self.top, check=FULL).stderr
+                    self.assertIn(UNDONE, message)
+                    self.assertIn(b"`remora rm`", message)
+                    self.assertNotIn(b"remora commit DIR", message)
+                    self.assertEqual(self.files(), ["ck1"])
 
     def test_a_refused_overwrite_is_not_called_a_kill(self) -> None:
         for options in "", ":shared", ":commit=success":
@@ -206,7 +248,10 @@ class RefusedSaves(remora.AloneTest):
             self.tick()
             self.assertEqual(self.files(), ["ck1"])
             self.assertIn(REASON, self.node.cli("status", check=None).stdout)
-            self.assertIn(REASON, self.node.cli("umount", self.top).stderr)
+            self.assertIn(b"together with the unfinished files", self.node.cli("mounts").stdout)
+            warnings = self.node.cli("umount", self.top).stderr
+            self.assertIn(REASON, warnings)
+            self.assertIn(UNDONE, warnings)
         self.assertEqual(self.files(), ["ck1"])
 
     def test_the_refusal_outlives_the_node(self) -> None:

@@ -30,5 +30,7 @@ int replica_view_refused_note(struct replica_view *view, struct replica_path pat
 int replica_view_refused_list(struct replica_view *view, struct replica_path_set *paths);
 /* Adds the refused name, if removals wait for one. Errors: also LIMIT. */
 int replica_view_refused_list_name(struct replica_view *view, struct replica_path_set *paths);
+/* Adds the paths whose removals wait for a refused file or name, up to REPLICA_VIEW_UNFINISHED_NAMED_MAX. */
+int replica_view_refused_list_removals(struct replica_view *view, struct replica_path_set *paths);
 
 #endif

@@ -382,6 +382,33 @@ bool view_refused_holds_removals(struct replica_view *view, const struct replica
     return do_wait;
 }
 
+static int add_removal(struct replica_view *view, const struct replica_target_name *name, void *context)
+{
+    struct replica_path_set *paths = context;
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path path;
+
+    if (paths->n >= REPLICA_VIEW_UNFINISHED_NAMED_MAX)
+        return REPLICA_E_LIMIT; /* This ends the walk. */
+
+    const int rv = view_unfinished_find_path(view, name, text, &path);
+    return rv != 0 ? rv : replica_path_set_add(paths, path);
+}
+
+int replica_view_refused_list_removals(struct replica_view *view, struct replica_path_set *paths)
+{
+    struct replica_path_set refused = {0};
+    if (!view->removals.are_trailing || !view_refused_is_recent(view))
+        return 0;
+
+    int rv = replica_view_refused_list(view, &refused);
+    if (rv == 0 && view_refused_holds_removals(view, &refused, false))
+        rv = view_removals_each(view, view->generations.newest, add_removal, paths);
+
+    replica_path_set_close(&refused);
+    return rv == REPLICA_E_LIMIT ? 0 : rv;
+}
+
 void view_refused_expire(struct replica_view *view, struct replica_kv_batch *log)
 {
     struct refusals refusals = {0};

@@ -1,6 +1,7 @@
 /* Mounts: volumes as directories of this machine. */
 #include "services/api/api_internal.h"
 #include "services/api/methods.h"
+#include "services/api/view_killed.h"
 #include "services/api/volume_origin.h"
 
 #include "daemon/audit/audit.h"
@@ -601,6 +602,7 @@ static void pack_abandoned(struct api_call *call, const struct node_mount_info *
     api_pack_uint(&call->page, "abandoned_files", paths.n);
     api_pack_str(&call->page, "abandoned_path", first.text, first.size);
     pack_refused(call, view, &paths);
+    api_view_killed_pack_removals(&call->page, view);
     replica_path_set_close(&paths);
 
     if (replica_view_lookup(view, (struct replica_path){directory, strlen(directory)}, &version) != 0)

@@ -45,6 +45,15 @@ static void pack_restore_point(struct api_pack *out, const struct replica_view *
     api_pack_end(out);
 }
 
+void api_view_killed_pack_removals(struct api_pack *out, struct replica_view *view)
+{
+    struct replica_path_set waiting = {0};
+
+    (void)replica_view_refused_list_removals(view, &waiting);
+    pack_paths(out, "waiting_removals", &waiting);
+    replica_path_set_close(&waiting);
+}
+
 /* After an error of the store, the lists are shorter. */
 void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
 {
@@ -69,6 +78,7 @@ void api_view_killed_pack(struct api_pack *out, struct replica_view *view)
     pack_paths(out, "unfinished_paths", replica_view_unfinished_moved(view));
     pack_overwritten(out, view);
     pack_restore_point(out, view);
+    api_view_killed_pack_removals(out, view);
 
     replica_path_set_close(&abandoned);
     replica_path_set_close(&torn);

@@ -6,7 +6,10 @@
 
 #include "replica/view_unfinished.h"
 
-/* Adds the lists `abandoned`, `torn`, `unfinished_paths` and `overwritten`, and the map `restore_point`, to a row of view.list, unless they are empty. */
+/* Adds the list `waiting_removals` to a row of view.list or mount.list, unless it is empty. */
+void api_view_killed_pack_removals(struct api_pack *out, struct replica_view *view);
+/* Adds that list, `abandoned`, `torn`, `refused`, `unfinished_paths` and `overwritten`, and the map `restore_point`, to a row of
+ * view.list, unless they are empty. */
 void api_view_killed_pack(struct api_pack *out, struct replica_view *view);
 /* Adds the lists `partial` and `omitted` to the answer of a commit, unless they are empty. `abandoned` are the
  * files that the view had before that commit. `aside` is the directory that the commit has made for them, or "". */

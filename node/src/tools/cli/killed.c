@@ -24,16 +24,17 @@ static void add_paths(void *context, const struct cli_value *view)
     }
 }
 
-void cli_killed_list(struct cli *cli, const struct remora_view *view, enum cli_killed_list list,
+bool cli_killed_list(struct cli *cli, const struct remora_view *view, enum cli_killed_list list,
                      struct replica_path_set *paths)
 {
     static const char *const KEYS[] = {[CLI_KILLED_ABANDONED] = "abandoned",
                                        [CLI_KILLED_TORN] = "torn",
                                        [CLI_KILLED_MOVED] = "unfinished_paths",
-                                       [CLI_KILLED_REFUSED] = "refused"};
+                                       [CLI_KILLED_REFUSED] = "refused",
+                                       [CLI_KILLED_WAITING] = "waiting_removals"};
     struct search search = {.view = view, .key = KEYS[list], .paths = paths};
 
-    (void)cli_view_each(cli, &(struct cli_view_query){0}, add_paths, &search);
+    return cli_view_each(cli, &(struct cli_view_query){0}, add_paths, &search) == 0;
 }
 
 void cli_killed_tell_omitted(const char *place, const struct replica_path_set *paths,
@@ -47,6 +48,24 @@ void cli_killed_tell_omitted(const char *place, const struct replica_path_set *p
             reason = "a write to it was refused for lack of space";
         cli_warn("%s: %.*s is not published, because %s", place, (int)path.size, path.text, reason);
     }
+}
+
+void cli_killed_tell_undone(struct cli *cli, const struct remora_view *view, const char *place,
+                            const struct replica_path_set *waiting)
+{
+    struct replica_path_set left = {0};
+    if (waiting->n == 0)
+        return;
+
+    /* The last commit of a mount never publishes such removals. They still wait if there was no such commit, as in a manual mount. */
+    if (cli_killed_list(cli, view, CLI_KILLED_WAITING, &left) && left.n == 0) {
+        const struct replica_path path = replica_path_set_at(waiting, 0);
+        cli_warn(
+            "%s: the removal of %.*s%s was undone, because the quota has refused a save; `remora rm` removes "
+            "files at once",
+            place, (int)path.size, path.text, waiting->n > 1 ? " and other files" : "");
+    }
+    replica_path_set_close(&left);
 }
 
 void cli_killed_tell_commit(const struct cli *cli, const struct remora_commit *commit)

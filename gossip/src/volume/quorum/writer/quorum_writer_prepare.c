@@ -5,6 +5,7 @@
 #include "gossip/space.h"
 #include "replica/error.h"
 #include "replica/mutant.h"
+#include "replica/view_refused.h"
 #include "volume/quorum/quorum_purge.h"
 
 #include <assert.h>
@@ -176,6 +177,25 @@ static void describe_full_voters(const struct gossip_quorum *quorum, const struc
              volume->name, outcome, advice);
 }
 
+/* No figure is named, because a failure is logged again whenever its text changes. */
+static void describe_quota(const struct gossip_quorum *quorum, const struct commit *commit,
+                           const struct gossip_volume *volume, const char *outcome, char ret_text[REASON_MAX])
+{
+    struct replica_view *view = replica_view_find(quorum->views, &commit->view);
+    struct replica_path_set waiting = {0};
+    const char *remedy = "remove files with `remora rm`";
+
+    /* The user has already removed files, but this commit has left those removals out. */
+    if (view != NULL && replica_view_refused_list_removals(view, &waiting) == 0 && waiting.n > 0)
+        remedy = "the mount's removals wait for a refused save, so publish them with `remora commit DIR`";
+    replica_path_set_close(&waiting);
+
+    snprintf(ret_text, REASON_MAX,
+             "the commit would take \"%s\" over its quota; %s: %s, or raise the quota on a storage node with "
+             "`remora volume set %s --quota SIZE`",
+             volume->name, outcome, remedy, volume->name);
+}
+
 static void describe_refusal(const struct gossip_quorum *quorum, const struct commit *commit, int code,
                              const struct gossip_volume *volume, const char *outcome,
                              char ret_text[REASON_MAX])
@@ -185,14 +205,8 @@ static void describe_refusal(const struct gossip_quorum *quorum, const struct co
                  volume->name);
     else if (code == REPLICA_E_NOSPACE)
         describe_full_voters(quorum, commit, volume, outcome, ret_text);
-    else if (
-        code ==
-        REPLICA_E_QUOTA) /* No figure is named, because a failure is logged again whenever its text changes. */
-        snprintf(ret_text, REASON_MAX,
-                 "the commit would take \"%s\" over its quota; %s: remove files with `remora rm`, or raise "
-                 "the quota on a "
-                 "storage node with `remora volume set %s --quota SIZE`",
-                 volume->name, outcome, volume->name);
+    else if (code == REPLICA_E_QUOTA)
+        describe_quota(quorum, commit, volume, outcome, ret_text);
     else if (code == REPLICA_E_IO && (volume->safeguards & GOSSIP_SAFEGUARD_AUDIT) != 0)
         snprintf(ret_text, REASON_MAX,
                  "the storage nodes of \"%s\" cannot write their audit logs or stores; %s: run `remora "

@@ -620,16 +620,19 @@ static int check_supervised(struct cli *cli, const char *path, dev_t *ret_device
 /* The view may be gone afterwards, so the files that its last commit will leave out are listed first. */
 static int remove_mount_and_tell(struct cli *cli, const char *path, dev_t device)
 {
-    struct replica_path_set abandoned = {0}, refused = {0};
+    struct replica_path_set abandoned = {0}, refused = {0}, waiting = {0};
 
     cli_killed_list(cli, &cli->view, CLI_KILLED_ABANDONED, &abandoned);
     cli_killed_list(cli, &cli->view, CLI_KILLED_REFUSED, &refused);
+    cli_killed_list(cli, &cli->view, CLI_KILLED_WAITING, &waiting);
     const int code = remove_mount(cli, path, device);
     if (code == 0)
         cli_killed_tell_omitted(path, &abandoned, &refused);
+    cli_killed_tell_undone(cli, &cli->view, path, &waiting); /* A commit that fails has undone them too. */
 
     replica_path_set_close(&abandoned);
     replica_path_set_close(&refused);
+    replica_path_set_close(&waiting);
     return code;
 }
 

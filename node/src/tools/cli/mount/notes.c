@@ -1,5 +1,6 @@
 #include "tools/cli/mount/notes.h"
 
+#include "platform/process/quote.h"
 #include "replica/path.h"
 #include "replica/plural.h"
 #include "tools/cli/output/format.h"
@@ -63,13 +64,22 @@ void cli_notes_abandoned(const struct cli_notes *notes, const struct cli_value *
     const char *path = cli_value_text(mount, "abandoned_path");
     const char *refused = cli_value_text(mount, "refused_path");
     const char *directory = cli_value_text(mount, "unfinished");
+    const size_t waiting_n = cli_value_count(mount, "waiting_removals");
+
+    if (waiting_n > 0)
+        add_note(notes,
+                 "the removal of %s%s waits, because the quota has refused a save; `remora commit %s` "
+                 "publishes it%s",
+                 cli_value_text(cli_value_first(mount, "waiting_removals"), NULL),
+                 waiting_n > 1 ? " and other files" : "", node_quote_path(cli_value_text(mount, "path")).text,
+                 n > 0 ? ", together with the unfinished files" : "");
 
     if (refused[0] != '\0')
-        add_note(notes,
-                 "%s is not published, because a write to it was refused for lack of space; under a quota, "
-                 "removals in the mount wait until you save it again or remove it, but `remora rm` frees "
-                 "space at once",
-                 refused);
+        add_note(
+            notes,
+            "%s is not published, because a write to it was refused for lack of space; save it again, or "
+            "remove any part that was written",
+            refused);
     else if (n == 1)
         add_note(notes, "%s is not published, because its writer was killed; save it again or remove it",
                  path);

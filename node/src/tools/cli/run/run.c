@@ -522,16 +522,19 @@ static int publish_changes(struct run *run, struct run_place *place, bool has_su
         /* A process is still saving a file. It is about to die with its container, or /proc hides it. */
     }
 
-    struct replica_path_set earlier = {0};
+    struct replica_path_set earlier = {0}, waiting = {0};
     cli_killed_list(run->cli, &place->view, CLI_KILLED_MOVED, &earlier);
+    cli_killed_list(run->cli, &place->view, CLI_KILLED_WAITING, &waiting);
 
     /* The unmount comes first, so that the node knows that the writers of the remaining files are gone. */
     unmount(run, place);
     code = is_shared ? publish_leftovers(run, place) : publish(run, place, CLIENT_COMMIT_END);
     if (code == 0 && has_succeeded)
         code = check_cut_off(run, place, &earlier);
+    cli_killed_tell_undone(run->cli, &place->view, place->words.volume, &waiting);
 
     replica_path_set_close(&earlier);
+    replica_path_set_close(&waiting);
     return code;
 }
 

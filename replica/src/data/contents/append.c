@@ -69,6 +69,21 @@ static bool find_prefix_root(const struct reader *reader, uint64_t length, struc
     return true;
 }
 
+/* Most files that were rewritten differ from the start. If the store has the ids of both, that shows without reading any data. */
+static bool begin_differently(const struct reader *longer, const struct replica_content_id *shorter)
+{
+    const struct reader other = {.contents = longer->contents, .id = shorter, .reads = longer->reads};
+    const struct replica_piece first_page = {REPLICA_PIECE_PAGE, 0};
+    struct replica_buffer ids = {0}, other_ids = {0};
+
+    const bool differ = shorter->length >= REPLICA_CHUNK_SIZE && read_piece(&other, first_page, &other_ids) &&
+                        read_piece(longer, first_page, &ids) &&
+                        memcmp(ids.data, other_ids.data, REPLICA_HASH_SIZE) != 0;
+    replica_buffer_close(&ids);
+    replica_buffer_close(&other_ids);
+    return differ;
+}
+
 bool replica_append_extends(struct replica_contents *contents, const struct replica_content_id *longer,
                             const struct replica_content_id *shorter, size_t *reads)
 {
@@ -78,6 +93,9 @@ bool replica_append_extends(struct replica_contents *contents, const struct repl
 
     if (shorter->length == 0 || shorter->length >= longer->length ||
         longer->length > REPLICA_CONTENT_SIZE_MAX)
+        return false;
+
+    if (begin_differently(&reader, shorter))
         return false;
 
     const bool is_found = find_prefix_root(&reader, shorter->length, &ids, &chunk, &root);

@@ -228,6 +228,21 @@ class Conflicts(TwoMounts):
         self.assertEqual(read(f"{top}/new"), b"first\nsecond\n" * 3)
         self.assertTrue(read(f"{self.b}/log") == head + b"second 0\nsecond 1\nsecond 2\n")
 
+    def test_lines_merge_although_their_file_gets_links_or_is_renamed_away_and_back(self):
+        """The kernel does not say through which name a linked file is written."""
+        jobs = ["echo b >>$f; ln $f $f.l; rm $f.l", "ln $f $f.l; echo b >>$f", "ln $f $f.l; sync ..; echo b >>$f; rm $f.l",
+                "exec 3>>$f; ln $f $f.l; sync ..; echo b >&3; rm $f.l", "echo b >>$f; mv $f away; mv away $f"]
+        self.begin(lambda top: [write(f"{top}/log-{i}", b"head\n") for i in range(len(jobs))])
+        for i, job in enumerate(jobs):
+            append(f"{self.a}/log-{i}", b"a\n")
+            self.commit(self.first)
+            subprocess.run(f"set -e; f=log-{i}; {job}", shell=True, cwd=self.b, check=True)
+            self.second.cli("commit", self.b)
+
+        top = self.published()
+        self.assertEqual([read(f"{top}/d/log-{i}") for i in range(len(jobs))], [b"head\na\nb\n"] * len(jobs))
+        self.assertEqual(os.listdir(top), ["d"])
+
     def test_a_database_that_conflicts_stays_usable_and_fails_the_commit(self):
         self.begin(lambda top: insert(f"{top}/study.db", "zero"))
         insert(f"{self.a}/study.db", "one")

@@ -87,7 +87,7 @@ static void code_trace(struct replica_codec *c, struct entry_trace *trace)
         return;
 
     code_intent(c, &trace->intent);
-    if (!replica_codec_has_more(c, trace->seen.file.kind != 0))
+    if (!replica_codec_has_more(c, entry_intent_continues(&trace->intent) && trace->seen.file.kind != 0))
         return;
 
     replica_codec_id(c, &trace->seen.commit);

@@ -19,6 +19,11 @@ struct entry_intent {
     bool follows_commit; /* The change was made to a commit of this view, and not to the snapshot. */
 };
 
+static inline bool entry_intent_continues(const struct entry_intent *intent)
+{
+    return intent->kind == ENTRY_EDIT || intent->kind == ENTRY_APPEND;
+}
+
 static inline bool entry_intent_is_set(const struct entry_intent *intent)
 {
     return intent->kind != ENTRY_SAVE || intent->written_ms != 0 || intent->follows_commit;
@@ -39,7 +44,7 @@ struct entry_trace {
     bool is_copy;             /* It has moved a committed entry, which has not been changed since. */
     bool is_appended;         /* The file was created with O_APPEND. */
     struct entry_intent intent;
-    struct entry_seen seen; /* It is stored only with an intent. */
+    struct entry_seen seen; /* It is stored only if the intent is an edit or an append. */
 };
 
 static inline bool entry_trace_is_set(const struct entry_trace *trace)

@@ -370,6 +370,9 @@ int view_links_count(struct replica_view *view, const struct replica_id *object,
 int view_links_show(struct replica_view *view, struct replica_version *version);
 /* Names may have changed in another way than by view_record_put and its variants. */
 void view_links_forget(const struct replica_view *view);
+/* Adds the whole paths that this view has made names of the object, but at which its commits may have left another writer's file. */
+int view_links_list_detachable(struct replica_view *view, const struct replica_id *object,
+                               struct replica_path_set *names);
 /* Adds its names inside the view's sub-path, relative to that. Errors: also LIMIT. */
 int view_links_list(struct replica_view *view, const struct replica_id *object,
                     struct replica_path_set *names);

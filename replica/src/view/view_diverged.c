@@ -94,6 +94,19 @@ int view_diverged_note(struct replica_view *view, const struct replica_op *op, s
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+bool view_diverged_may_have(const struct replica_view *view, const struct replica_target_name *name)
+{
+    struct slots slots = {0};
+
+    if (!view->has_diverged)
+        return false;
+
+    const struct diverged_key key = key_of_name(view, name);
+    const int rv = read_slots(view, &key, &slots);
+    replica_buffer_close(&slots.bytes);
+    return rv != REPLICA_E_NOTFOUND;
+}
+
 int view_diverged_find(const struct replica_view *view, const struct replica_op *op,
                        struct replica_version *ret_seen)
 {

@@ -5,6 +5,7 @@
 #include "replica/mutant.h"
 #include "replica/number.h"
 #include "view/view_reconcile.h"
+#include "view/view_trace.h"
 #include "view/view_unfinished.h"
 
 #include <assert.h>
@@ -23,7 +24,7 @@ static bool is_moved_away(const struct replica_view *view, const struct view_int
 static bool is_edit(const struct replica_view *view, const struct view_intent_change *change,
                     const struct view_record *record)
 {
-    if (!change->has_existed || change->is_arrival)
+    if (!change->has_existed || change->from.size > 0)
         return false;
     if (record->tombstone)
         return is_moved_away(view, change, record);
@@ -31,16 +32,6 @@ static bool is_edit(const struct replica_view *view, const struct view_intent_ch
     /* A link is only put over a name of the same file. */
     return change->continues || record->entry.kind == REPLICA_KIND_DIRECTORY ||
            record->entry.kind == REPLICA_KIND_LINK;
-}
-
-/* A draft is this view's own write, wherever it goes. */
-static bool may_return(const struct view_intent_change *change, const struct view_record *record)
-{
-    const struct replica_entry *entry = &record->entry;
-
-    if (!change->is_arrival || change->name->target != REPLICA_TARGET_PATH || record->tombstone)
-        return false;
-    return entry->kind != REPLICA_KIND_FILE || entry->blob.kind != REPLICA_BLOB_DRAFT;
 }
 
 /* Whether uncommitted renames have brought the entry back to where it was. The commit finds other returns (view_sides.c), but it
@@ -72,6 +63,50 @@ static bool undoes_uncommitted_rename(struct replica_view *view, const struct vi
     return has_returned(view, change->name, change->entry);
 }
 
+/* Whether a file comes straight back with the uncommitted edit or append that it had when it left. After an error, it is not known to. */
+static bool returns_with_change(struct replica_view *view, const struct view_intent_change *change,
+                                const struct view_record *record)
+{
+    const struct view_record *departure = change->beneath;
+    const struct replica_target_name from = view_name_of(change->from);
+    struct view_record source = {0};
+
+    if (record->entry.kind != REPLICA_KIND_FILE || departure == NULL || !departure->tombstone ||
+        departure->generation < view->generations.dirty_low ||
+        !entry_intent_continues(&departure->trace.intent))
+        return false;
+
+    /* A newer draft was begun while the file was away, and may be a save. */
+    if (view_trace_draft(record) > departure->trace.order)
+        return false;
+
+    const bool is_uncommitted =
+        view_record_find(view, &from, &source) == 0 && source.generation >= view->generations.dirty_low;
+    const struct replica_path left = source.trace.from, path = change->name->path;
+    const bool returns =
+        is_uncommitted && replica_bytes_compare(left.text, left.size, path.text, path.size) == 0;
+    view_record_close(&source);
+    return returns;
+}
+
+/* A rename saves its target, unless it brings back what was there. */
+static void set_intent_of_rename(struct replica_view *view, const struct view_intent_change *change,
+                                 struct view_record *record)
+{
+    struct entry_intent *intent = &record->trace.intent;
+    const bool is_draft = view_record_is_draft(record);
+
+    if (!is_draft && undoes_uncommitted_rename(view, change)) {
+        *intent = change->beneath->trace.intent;
+        intent->kind = ENTRY_EDIT;
+    } else if (returns_with_change(view, change, record)) {
+        *intent = change->beneath->trace.intent;
+    } else if (!is_draft) {
+        intent->kind =
+            ENTRY_MOVE; /* Its departure may have been committed. A draft is this view's own write. */
+    }
+}
+
 /* The intent of the uncommitted change that an edit continues. A derived record has none, but stands for a rename. */
 static struct entry_intent intent_beneath(struct replica_view *view, const struct view_intent_change *change)
 {
@@ -101,17 +136,12 @@ void view_intent_set(struct replica_view *view, const struct view_intent_change 
     intent->follows_commit = is_over_dirty ? beneath->trace.intent.follows_commit : beneath != NULL;
 
     /* The first hard link moves a file's data into a new object, and writes none. */
-    if (change->is_arrival && change->name->target == REPLICA_TARGET_OBJECT) {
+    if (change->from.size > 0 && change->name->target == REPLICA_TARGET_OBJECT) {
         intent->written_ms = VIEW_LONG_AGO_MS;
         intent->is_own = beneath != NULL && beneath->trace.intent.is_own;
     }
-    if (may_return(change, record)) {
-        intent->kind = ENTRY_MOVE;
-        if (undoes_uncommitted_rename(view, change)) {
-            *intent = beneath->trace.intent;
-            intent->kind = ENTRY_EDIT;
-        }
-    }
+    if (change->from.size > 0 && change->name->target == REPLICA_TARGET_PATH && !record->tombstone)
+        set_intent_of_rename(view, change, record);
     if (!is_edit(view, change, record))
         return;
 
@@ -295,7 +325,7 @@ static void add_older(struct entry_intent *intent, const struct view_record *rec
     const struct entry_intent *older = &record->trace.intent;
 
     intent->follows_commit = older->follows_commit;
-    if ((intent->kind != ENTRY_EDIT && intent->kind != ENTRY_APPEND) || older->kind == ENTRY_EDIT)
+    if (!entry_intent_continues(intent) || older->kind == ENTRY_EDIT)
         return;
     if (intent->kind == ENTRY_APPEND && older->kind == ENTRY_CREATE && record->entry.size == 0)
         return;

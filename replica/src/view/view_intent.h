@@ -14,7 +14,7 @@ struct view_intent_change {
     const struct view_record *beneath; /* what the overlay has at the target, or NULL */
     const struct replica_entry *entry; /* of a tombstone: what has moved away, a directory, or NULL */
     bool has_existed;                  /* The view showed something at the target. */
-    bool is_arrival;                   /* The entry moves here from another path. */
+    struct replica_path from;          /* not empty: the entry moves here from that path */
     bool continues;                    /* The entry is the same file as the one at the target. */
 };
 

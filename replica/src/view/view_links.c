@@ -3,6 +3,7 @@
 
 #include "replica/error.h"
 #include "replica/tag_store.h"
+#include "view/view_reconcile.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -100,6 +101,34 @@ static int scan_overlay(const struct count *count, name_fn visit, void *context)
             scan.rv = visit(context, &name);
     }
     return replica_scan_end(&scan);
+}
+
+/* A commit in flight may yet turn out to diverge. A dirty name is in the next commit anyway. */
+static int add_if_detachable(void *context, const struct replica_target_name *name)
+{
+    const struct count *count = context;
+    struct replica_view *view = count->view;
+    struct view_record record = {0};
+
+    int rv = view_record_find(view, name, &record);
+    const bool is_name = rv == 0 && !record.tombstone && record.entry.kind == REPLICA_KIND_LINK &&
+                         replica_id_equal(&record.entry.object, count->object);
+    if (is_name && record.generation < view->generations.dirty_low &&
+        (view_record_is_frozen(view, record.generation) || view_diverged_may_have(view, name)))
+        rv = replica_path_set_add(count->names, name->path);
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int view_links_list_detachable(struct replica_view *view, const struct replica_id *object,
+                               struct replica_path_set *names)
+{
+    struct count count = {.view = view, .object = object, .names = names};
+
+    if (!view->has_diverged && view->info.commit == REPLICA_COMMIT_NONE)
+        return 0;
+    return scan_overlay(&count, add_if_detachable, &count);
 }
 
 /* Names that came with directories which were moved whole. Wherever a name of the object ever was, the view's

@@ -281,7 +281,8 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
         return rv;
 
     const bool is_published = view_verdict_keeps_op(ruling.verdict);
-    if (!op.tombstone && (!is_published || !replica_entry_equal(&op.entry, &sides->op.entry)))
+    if (!op.tombstone &&
+        (!is_published || sides->is_detached || !replica_entry_equal(&op.entry, &sides->op.entry)))
         rv = view_diverged_note(reconciliation->step->view, &sides->op, reconciliation->step->log);
     if (rv != 0 || ruling.verdict == VIEW_YIELDS)
         return rv;

@@ -48,6 +48,8 @@ struct view_sides {
     bool is_diverged; /* The base is a commit of this view, but `seen` is not what that has published. */
     bool is_unseen;   /* Another writer has changed the target. */
     bool is_ahead;    /* The base is a version that this node has yet to apply. */
+    bool is_detached; /* The view has a hard link there, but `op` has the entry of its object. */
+    struct replica_buffer object_bytes; /* back that entry */
 };
 
 static inline struct replica_target_name view_name_of_op(const struct replica_op *op)
@@ -131,6 +133,8 @@ int view_copies_add(struct replica_reconciliation *reconciliation, const struct 
 
 /* The frozen commit does not give the op's target that entry, which the view shows. */
 int view_diverged_note(struct replica_view *view, const struct replica_op *op, struct replica_kv_batch *log);
+/* Whether any commit since the last reload may have diverged there. */
+bool view_diverged_may_have(const struct replica_view *view, const struct replica_target_name *name);
 /* Finds that entry for the commit on which the op is based. Its data is a content id. Errors: NOTFOUND. */
 int view_diverged_find(const struct replica_view *view, const struct replica_op *op,
                        struct replica_version *ret_seen);

@@ -574,7 +574,7 @@ static void set_intent(struct replica_view *view, const struct record_change *ch
                                                 .beneath = beneath,
                                                 .entry = change->entry,
                                                 .has_existed = has_existed,
-                                                .is_arrival = change->from.size > 0,
+                                                .from = change->from,
                                                 .continues = change->continues};
 
     view_intent_set(view, &intended, record);

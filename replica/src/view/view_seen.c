@@ -22,7 +22,7 @@ void view_seen_set(const struct replica_view *view, const struct view_record *be
     struct replica_id commit = record->base.commit;
 
     if (beneath != NULL) {
-        /* The change continues an uncommitted one, and has taken over its base. */
+        /* The change continues an uncommitted one, and has taken over its base. A record that a graft derives has no such file. */
         if (beneath->generation >= view->generations.dirty_low) {
             record->trace.seen = beneath->trace.seen;
             return;
@@ -30,7 +30,7 @@ void view_seen_set(const struct replica_view *view, const struct view_record *be
         if (beneath->tombstone)
             return;
 
-        /* A commit in flight has no stamp yet. Its file may still be a draft, which replica_view_settle replaces here too. */
+        /* A commit in flight has no stamp yet. Its file may still be a draft; see settle_later_records. */
         if (view_record_is_frozen(view, beneath->generation))
             commit = view->frozen.commit;
         shown = &beneath->entry;
@@ -40,34 +40,33 @@ void view_seen_set(const struct replica_view *view, const struct view_record *be
         record->trace.seen = (struct entry_seen){.commit = commit, .file = view_seen_without_data(shown)};
 }
 
-static bool has_seen_base(const struct view_record *record, const struct replica_op *op)
-{
-    const struct entry_seen *seen = &record->trace.seen;
-
-    return replica_id_equal(&seen->commit, &op->base.commit) && seen->file.blob.kind == REPLICA_BLOB_CONTENT;
-}
-
-int view_seen_find(const struct replica_view *view, const struct replica_op *op,
+int view_seen_find(const struct replica_view *view, const struct replica_target_name *name,
                    struct replica_version *ret_seen)
 {
-    const struct replica_target_name name = view_name_of_op(op);
-    struct view_record record = {.generation = view->frozen.high + 1};
+    struct view_record record = {.generation = view->frozen.high + 1}, oldest = {0};
     struct map_key overlay;
     int rv;
     assert(view->info.commit == REPLICA_COMMIT_FROZEN);
 
-    /* A commit includes the generations of those that have failed, and only the oldest record then has the op's base. */
-    view_record_key(view, &name, &overlay);
-    do
-        rv = view_record_newest(view, &overlay, view->frozen.low - 1, record.generation - 1, &record);
-    while (rv == 0 && !has_seen_base(&record, op));
+    /* A commit includes the generations of those that have failed, and the change began with the oldest record. */
+    view_record_key(view, name, &overlay);
+    while ((rv = view_record_newest(view, &overlay, view->frozen.low - 1, record.generation - 1, &record)) ==
+           0) {
+        view_record_close(&oldest);
+        oldest = record;
+        replica_buffer_init(&record.bytes);
+    }
+    view_record_close(&record);
 
-    if (rv != 0) {
-        view_record_close(&record);
+    /* Without a content id, the record has no such file, or only a draft that was never settled. */
+    const struct entry_seen *seen = &oldest.trace.seen;
+    if (rv != REPLICA_E_NOTFOUND || seen->file.blob.kind != REPLICA_BLOB_CONTENT) {
+        view_record_close(&oldest);
         return rv;
     }
 
     replica_version_close(ret_seen);
-    *ret_seen = (struct replica_version){.bytes = record.bytes, .entry = record.trace.seen.file};
+    *ret_seen =
+        (struct replica_version){.bytes = oldest.bytes, .entry = seen->file, .stamp.commit = seen->commit};
     return 0;
 }

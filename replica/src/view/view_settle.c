@@ -141,6 +141,8 @@ static int settle_target(struct replica_view *view, const struct replica_scan *s
     int rv = view_record_indexed(view, &overlay, generation, &record);
     if (rv == 0)
         settle_record(view, &overlay, settled, &record, log);
+
+    /* Without dirty records, nothing has been changed during the commit. */
     if (rv == 0 && view->info.dirty > 0)
         rv = settle_later_records(view, &overlay, generation, settled, log);
 

@@ -144,6 +144,18 @@ static int find_in_overlay(struct replica_view *view, const struct replica_op *o
     return view_record_show(&past, &name, ret_seen);
 }
 
+/* A record that was moved to another generation may have another base than it had at first. Errors: NOTFOUND. */
+static int find_in_record(const struct replica_view *view, const struct replica_op *op,
+                          struct replica_version *ret_seen)
+{
+    const struct replica_target_name name = view_name_of_op(op);
+
+    const int rv = view_seen_find(view, &name, ret_seen);
+    if (rv == 0 && !replica_id_equal(&ret_seen->stamp.commit, &op->base.commit))
+        return REPLICA_E_NOTFOUND;
+    return rv;
+}
+
 /* The snapshot has moved on if the view was reloaded since the change. */
 static int find_in_history(const struct replica_reconciliation *reconciliation, const struct replica_op *op,
                            struct replica_version *ret_seen)
@@ -190,7 +202,7 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
 
     rv = find_in_overlay(view, op, &sides->seen);
     if (rv == REPLICA_E_NOTFOUND && !REPLICA_MUTANT(CONFLICT_FORGET_SEEN))
-        rv = view_seen_find(view, op, &sides->seen);
+        rv = find_in_record(view, op, &sides->seen);
     if (rv == REPLICA_E_NOTFOUND)
         rv = find_in_history(reconciliation, op, &sides->seen);
     return rv;
@@ -292,6 +304,54 @@ static int resolve_move(const struct replica_reconciliation *reconciliation, str
     return 0;
 }
 
+/* Our hard links */
+
+/* Whether our op is a hard link at a name that the volume has given to another file. */
+static bool is_link_detached(const struct view_sides *sides)
+{
+    const struct replica_entry *ours = view_sides_ours(sides), *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+
+    if (ours == NULL || ours->kind != REPLICA_KIND_LINK || view_sides_have_same_data(ours, theirs))
+        return false;
+
+    /* They have removed or renamed one name of the linked file. Our write reaches its other names, as it would on a local disk. */
+    return theirs != NULL || seen == NULL || seen->kind != REPLICA_KIND_LINK;
+}
+
+/* A write to a linked file goes to its object, which the volume's file at a detached name does not share. The object may not even have
+ * another name. So if the commit writes data there, the op gets that data, and is judged as a plain file. */
+static int detach_link(struct replica_view *view, struct view_sides *sides)
+{
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT,
+                                             .object = sides->op.entry.object};
+    const bool was_linked = sides->seen.entry.kind == REPLICA_KIND_LINK && !sides->seen.tombstone;
+    struct view_record object = {0};
+    struct replica_version before = {0};
+
+    int rv = view_record_find_at(view, &name, view->frozen.high, &object);
+    if (rv == 0 && (object.tombstone || !view_record_is_frozen(view, object.generation)))
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0 && was_linked)
+        rv = view_seen_find(view, &name, &before);
+
+    const struct replica_entry *seen = was_linked ? &before.entry : view_sides_entry(&sides->seen);
+    if (rv != 0 || view_sides_have_same_data(&object.entry, seen)) {
+        replica_version_close(&before);
+        view_record_close(&object);
+        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    }
+
+    if (was_linked) {
+        replica_version_close(&sides->seen);
+        sides->seen = before;
+    }
+    sides->op.entry = object.entry;
+    sides->object_bytes = object.bytes;
+    sides->is_detached = true;
+    return 0;
+}
+
 /* Comparing them */
 
 static bool is_own_commit(const struct replica_view *view, const struct replica_stamp *stamp)
@@ -349,13 +409,19 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     sides->is_ahead = !sides->is_unseen && replica_stamp_compare(&sides->theirs.stamp, &sides->op.base) < 0 &&
                       view_sides_is_behind(reconciliation);
 
-    if (sides->is_unseen && !sides->theirs.tombstone && sides->theirs.entry.kind == REPLICA_KIND_LINK)
-        return follow_link(reconciliation, sides);
-    return 0;
+    if (!sides->is_unseen)
+        return 0;
+
+    if (entry_intent_continues(&sides->intent) && is_link_detached(sides))
+        rv = detach_link(view, sides);
+    if (rv == 0 && !sides->theirs.tombstone && sides->theirs.entry.kind == REPLICA_KIND_LINK)
+        rv = follow_link(reconciliation, sides);
+    return rv;
 }
 
 void view_sides_close(struct view_sides *sides)
 {
     replica_version_close(&sides->seen);
     replica_version_close(&sides->theirs);
+    replica_buffer_close(&sides->object_bytes);
 }

@@ -60,6 +60,10 @@ static enum deed find_deed(const struct replica_reconciliation *reconciliation,
     if (sides->intent.kind == ENTRY_APPEND)
         return sides->is_unseen ? find_append(reconciliation, sides) : DEED_APPEND;
 
+    /* The write may have used another name, which then has its intent. So only the data can show an append. */
+    if (sides->is_detached)
+        return find_append(reconciliation, sides) == DEED_APPEND ? DEED_APPEND : DEED_IN_PLACE;
+
     /* A save can go on over many commits, as that of a log which was opened with "w". */
     return sides->intent.is_own ? DEED_SAVE : DEED_IN_PLACE;
 }

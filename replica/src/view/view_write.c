@@ -117,6 +117,23 @@ static int replace(struct replica_view *view, struct replica_path full,
     return rv != 0 ? rv : view_record_move(view, &name, false, entry, kept, log);
 }
 
+/* The volume may have another writer's file at a name that the view shows as a link of the object. New data reaches that file, or
+ * conflicts with it, only through an op for that name. The kernel does not say which name a program has opened, so each gets one. */
+static int repeat_detachable_names(struct replica_view *view, const struct replica_entry *link,
+                                   struct replica_kv_batch *log)
+{
+    struct replica_path_set names = {0};
+
+    int rv = view_links_list_detachable(view, &link->object, &names);
+    for (size_t i = 0; i < names.n && rv == 0; i++) {
+        const struct replica_target_name name = view_name_of(replica_path_set_at(&names, i));
+        rv = view_record_put(view, &name, false, link, log);
+    }
+
+    replica_path_set_close(&names);
+    return rv;
+}
+
 /* The file changes, under all its names: the object is written, and the name re-asserted that it was opened
  * by. */
 static int write_through(struct replica_view *view, struct replica_path full,
@@ -132,7 +149,14 @@ static int write_through(struct replica_view *view, struct replica_path full,
     if (replica_id_is_zero(&existing->object))
         return view_record_continue(view, &name, entry, kept, log);
     rv = view_record_continue(view, &object, entry, kept, log);
-    return rv != 0 ? rv : view_record_put(view, &name, false, &link, log);
+    if (rv == 0)
+        rv = view_record_put(view, &name, false, &link, log);
+
+    /* A shared view always writes to the volume's file. */
+    const bool is_shared = (view->info.options.flags & REPLICA_VIEW_SHARED) != 0;
+    if (rv == 0 && !is_shared && !map_apply_keeps_bytes(&existing->entry, entry))
+        rv = repeat_detachable_names(view, &link, log);
+    return rv;
 }
 
 /* replaced may be NULL. */

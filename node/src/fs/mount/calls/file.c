@@ -341,7 +341,7 @@ void mount_file_finish_open(fuse_req_t req, struct mount_inode *inode, uint64_t 
     }
     info->keep_cache = id == inode->number && has_current_pages(mount, inode, info->fh);
 
-    /* Where the node keeps POSIX locks, a reader needs its flush too: that close ends the process's locks on the file, also those that
+    /* In writable and shared mounts the node keeps POSIX locks, so a reader needs its flush too: that close ends the process's locks on the file, also those that
      * it takes later through another descriptor. */
     info->noflush = mount->options.read_only && !mount->options.shared;
     info->direct_io = mount_direct_suits(mount, inode, info);

@@ -101,6 +101,7 @@ class Conflicts(TwoMounts):
 
         self.begin(link)
         save("early")
+        self.first.cli("ls", self.volume)  # The clocks count milliseconds.
         for name in "early", "late":
             write(f"{self.a}/tmp", b"replaced")
             os.rename(f"{self.a}/tmp", f"{self.a}/{name}")

@@ -102,8 +102,8 @@ static void set_intent_of_rename(struct replica_view *view, const struct view_in
     } else if (returns_with_change(view, change, record)) {
         *intent = change->beneath->trace.intent;
     } else if (!is_draft) {
-        intent->kind =
-            ENTRY_MOVE; /* Its departure may have been committed. A draft is this view's own write. */
+        /* The commit finds out whether it had left in an earlier one. A draft is this view's own write, wherever it goes. */
+        intent->kind = ENTRY_MOVE;
     }
 }
 

@@ -50,8 +50,8 @@ int view_seen_find(const struct replica_view *view, const struct replica_target_
 
     /* A commit includes the generations of those that have failed, and the change began with the oldest record. */
     view_record_key(view, name, &overlay);
-    while ((rv = view_record_newest(view, &overlay, view->frozen.low - 1, record.generation - 1, &record)) ==
-           0) {
+    const uint64_t floor = view->frozen.low - 1;
+    while ((rv = view_record_newest(view, &overlay, floor, record.generation - 1, &record)) == 0) {
         view_record_close(&oldest);
         oldest = record;
         replica_buffer_init(&record.bytes);

@@ -34,9 +34,9 @@ struct replica_log_key replica_log_key_summary(const struct replica_id *volume, 
 struct replica_log_key replica_log_key_horizon(const struct replica_id *volume);                     /* z */
 struct replica_log_key replica_log_key_purge(const struct replica_id *volume);                       /* P */
 struct replica_log_key replica_log_key_unrecorded(const struct replica_id *volume,
-                                                  const struct replica_id *digest);                  /* u */
-struct replica_log_key replica_log_key_spare(const struct replica_id *volume, uint64_t number);      /* I */
-struct replica_log_key replica_log_key_seeded(const struct replica_id *volume);                      /* B */
+                                                  const struct replica_id *digest);             /* u */
+struct replica_log_key replica_log_key_spare(const struct replica_id *volume, uint64_t number); /* I */
+struct replica_log_key replica_log_key_seeded(const struct replica_id *volume);                 /* B */
 struct replica_log_key replica_log_key_backlog(const struct replica_id *volume,
                                                const struct replica_content_id *content); /* b */
 struct replica_log_key replica_log_key_wiped(const struct replica_id *volume);            /* W */

@@ -16,7 +16,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ASIDES_MAX 4 /* directories that are named; the ranks of a job may have made hundreds */
+#define ASIDES_MAX      4 /* directories that are named; the ranks of a job may have made hundreds */
 #define ASIDE_FILES_MAX 8 /* that are named in each; a user has to read them all */
 
 /* The unpublished changes of earlier runs. */

@@ -36,6 +36,7 @@ class File:
         self.is_rewritten = False  # It is open, and neither an fsync nor an explicit commit has followed its truncation.
         self.is_abandoned = False  # Its writer was killed in that state, and its private mount still shows it.
         self.previous = set()  # the durable states before that truncation
+        self.is_passed = False  # Its mount has finished another change since then.
 
     def attempt(self, states):
         if None in self.durable:
@@ -53,7 +54,9 @@ class File:
         self.is_rewritten = self.is_abandoned = False
 
     def set_aside(self):
-        self.shown, self.is_abandoned = set(self.previous), False
+        """A killed program's new file is published as it is if it has been passed (docs/reference/saves.md)."""
+        published = self.shown if self.is_passed and None in self.previous else set()
+        self.shown, self.is_abandoned = self.previous | published, False
         self.sync()
 
 
@@ -198,6 +201,10 @@ class Claim:
         if self.is_shared:
             file.sync()
 
+        for other in self.pods:
+            if other.machine is pod.machine and other.open and self.files[other.open[0]] is not file:
+                self.files[other.open[0]].is_passed = True
+
     def abandon(self, pod):
         """The kernel has closed the file of a killed pod, which must not replace the previous version."""
         file = self.files[pod.changing]
@@ -233,7 +240,7 @@ class Claim:
             file.previous = set(file.durable)
         file.attempt(prefixes(number, blocks) if kind in ("rewrite", "begin") else states)
         if kind == "begin":
-            file.is_rewritten, file.is_abandoned = True, False
+            file.is_rewritten, file.is_abandoned, file.is_passed = True, False, False
             pod.has_lock = self.random.random() < 0.1
             if pod.has_lock and self.is_shared:  # The lock publishes a new file as an empty one.
                 file.previous = {state or () for state in file.previous}

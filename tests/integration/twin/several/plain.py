@@ -163,6 +163,13 @@ class Plain:
                 left.saves[path], left.seen[path] = taken.saves.pop(path), taken.seen[path]
                 left.folders.add(folder_of(path))
 
+        # An empty file that is overwritten before its first commit is no version of its own, so it appears with that save.
+        for path in taken.filled & mount.held_paths:
+            if self.read(path) == b"":
+                taken.filled.remove(path)
+                left.filled.add(path)
+                left.folders.add(folder_of(path))
+
         assert mount not in self.committing
         self.committing[mount], self.waiting[mount] = taken, left
 

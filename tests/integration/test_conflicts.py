@@ -113,6 +113,20 @@ class Conflicts(TwoMounts):
         self.assertEqual([read(f"{top}/d/{name}") for name in ("early", "late")], [b"replaced", b"saved"])
         self.assertEqual([read(path) for path in glob.glob(f"{top}/lost+found-*/d/*")], [b"saved"])
 
+    def test_an_unfinished_save_through_a_hard_link_brings_no_old_data_back(self):
+        self.begin(lambda top: (write(f"{top}/last", b"\0step 100"), os.link(f"{top}/last", f"{top}/best")))
+        write(f"{self.a}/tmp", b"\0step 9000")
+        os.rename(f"{self.a}/tmp", f"{self.a}/last")
+        self.commit(self.first)
+
+        with open(f"{self.b}/last", "wb", buffering=0) as file:
+            file.write(b"\0step ")
+            self.commit(self.second)
+            self.assertEqual(read(self.published() + "/d/last"), b"\0step 9000")
+            file.write(b"9100")
+        self.second.cli("commit", self.b)
+        self.assertEqual(read(self.published() + "/d/last"), b"\0step 9100")
+
     def test_status_names_the_hard_link_through_which_a_lost_version_was_saved(self):
         self.begin(lambda top: (write(f"{top}/last", b"step 100"), os.link(f"{top}/last", f"{top}/best")))
         for node, top, data in (self.first, self.a, b"step 200"), (self.second, self.b, b"step 300"):

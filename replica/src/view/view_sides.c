@@ -306,6 +306,26 @@ static int resolve_move(const struct replica_reconciliation *reconciliation, str
 
 /* Our hard links */
 
+/* A save through a link may have been abandoned. Its name alone writes nothing, and must not bring the old data back. */
+static int resolve_repeated_link(struct replica_view *view, struct view_sides *sides)
+{
+    const struct replica_entry *ours = view_sides_ours(sides);
+
+    if (ours == NULL || ours->kind != REPLICA_KIND_LINK ||
+        !view_sides_have_same_data(ours, view_sides_entry(&sides->seen)))
+        return 0;
+
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = ours->object};
+    struct view_record object = {0};
+
+    const int rv = view_record_find_at(view, &name, view->frozen.high, &object);
+    if (rv == REPLICA_E_NOTFOUND || (rv == 0 && !view_record_is_frozen(view, object.generation)))
+        sides->intent.kind = ENTRY_EDIT;
+
+    view_record_close(&object);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Whether our op is a hard link at a name that the volume has given to another file. */
 static bool is_link_detached(const struct view_sides *sides)
 {
@@ -412,7 +432,9 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     if (!sides->is_unseen)
         return 0;
 
-    if (entry_intent_continues(&sides->intent) && is_link_detached(sides))
+    if (sides->intent.kind == ENTRY_SAVE)
+        rv = resolve_repeated_link(view, sides);
+    else if (is_link_detached(sides))
         rv = detach_link(view, sides);
     if (rv == 0 && !sides->theirs.tombstone && sides->theirs.entry.kind == REPLICA_KIND_LINK)
         rv = follow_link(reconciliation, sides);

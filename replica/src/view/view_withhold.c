@@ -41,24 +41,51 @@ static int withhold_name(struct replica_view *view, const struct replica_target_
 
 /* Files */
 
-/* The names of a new file with hard links would lead to an object that other nodes do not have. */
+/* A save repeats the names of its file. Without the new data, they would replace another writer's file by the old data. */
+static int withhold_if_repeated(struct view_split *split, const struct replica_target_name *name,
+                                const struct replica_id *object)
+{
+    struct view_change change;
+    struct replica_id previous;
+
+    int rv = open_change(split, name, &change);
+    if (rv == 0)
+        rv = view_previous_find_object(&change, &previous);
+    if (rv == 0 && replica_id_equal(&previous, object))
+        rv = view_split_leave(split, &change, view_previous_leave_out);
+
+    view_change_close(&change);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* All names of a new file with hard links wait, because they would lead to an object that other nodes do not have. */
 static int withhold_links(struct view_split *split, const struct view_change *change)
 {
     const struct replica_path sub = split->view->info.options.sub;
     struct replica_path_set names = {0};
-    bool is_new;
+    bool is_new = false, has_finished = false;
 
     int rv = view_previous_is_missing(change, &is_new);
-    if (rv == 0 && is_new)
+    if (rv == 0 && !is_new)
+        rv = view_previous_is_uncommitted(change, &has_finished);
+
+    /* The names go with a finished save that this commit takes. */
+    if (rv == 0 && !has_finished)
         rv = view_links_list(split->view, &change->name.object, &names);
+
+    /* A file that has too many names to list must still be withheld. */
+    if (rv == REPLICA_E_TOOBIG && !is_new)
+        rv = 0;
 
     for (size_t i = 0; i < names.n && rv == 0; i++) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
 
         rv = replica_path_join(sub, replica_path_set_at(&names, i), text, &name.path);
-        if (rv == 0)
+        if (rv == 0 && is_new)
             rv = withhold_name(split->view, &name, split);
+        else if (rv == 0)
+            rv = withhold_if_repeated(split, &name, &change->name.object);
     }
 
     replica_path_set_close(&names);

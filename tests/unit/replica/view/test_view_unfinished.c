@@ -204,7 +204,7 @@ static void a_linked_file_is_withheld_under_all_names(void **state)
     assert_true(tick());
     begin_rewrite("run/model");
 
-    assert_true(tick());
+    assert_false(tick());
     assert_string_equal(published("run/model"), "good*2");
     assert_string_equal(published("run/best"), "good*2");
     finish("run/best", "save 1*2");

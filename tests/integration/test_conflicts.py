@@ -1,4 +1,4 @@
-"""Real programs in two mounts never replace each other's later work. test_world_conflict.c has the details of the rules."""
+"""Real programs in two mounts never replace each other's later work. The simulations test_world_conflict*.c have the details of the rules."""
 import contextlib
 import glob
 import json

@@ -463,15 +463,15 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_conflict/a_node_that_returns_does_not_replace_later_work",
     [REPLICA_MUTANT_CONFLICT_ALL_ARE_SAVES] = "test_world_conflict/attributes_apply_to_the_newer_data",
     [REPLICA_MUTANT_CONFLICT_WITHOUT_CONDITIONS] =
-        "test_world_conflict/writers_that_create_one_log_at_the_same_time_keep_all_lines",
+        "test_world_conflict_append/writers_that_create_one_log_at_the_same_time_keep_all_lines",
     [REPLICA_MUTANT_CONFLICT_FORGET_SEEN] =
-        "test_world_conflict/appended_lines_merge_after_their_base_has_expired",
+        "test_world_conflict_append/appended_lines_merge_after_their_base_has_expired",
     [REPLICA_MUTANT_CONFLICT_FORGET_DIVERGENCE] =
-        "test_world_conflict/a_merged_log_survives_reloads_and_restarts",
+        "test_world_conflict_append/a_merged_log_survives_reloads_and_restarts",
     [REPLICA_MUTANT_CONFLICT_WITHOUT_COPY] =
-        "test_world_conflict/a_change_in_place_gets_a_copy_that_follows_it",
+        "test_world_conflict_database/a_change_in_place_gets_a_copy_that_follows_it",
     [REPLICA_MUTANT_CONFLICT_JOURNALS_APART] =
-        "test_world_conflict/a_database_and_its_journal_conflict_as_one",
+        "test_world_conflict_database/a_database_and_its_journal_conflict_as_one",
     [REPLICA_MUTANT_LEFTOVER_WITHOUT_CONDITION] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
     [REPLICA_MUTANT_LEFTOVER_MERGE_SHARED] = "test_world_leftover/one_conflict_sets_all_leftovers_aside",
     [REPLICA_MUTANT_LEFTOVER_LOG_TAKES_ALL] =

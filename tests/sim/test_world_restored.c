@@ -4,8 +4,10 @@
 /* Labels: slow */
 #include "change_support.h"
 
+#include "cluster/control/control.h"
 #include "peer/peer.h"
 #include "replica/merkle.h"
+#include "volume/replication/activity.h"
 #include "volume/replication/rescue.h"
 
 #include <stdio.h>
@@ -615,6 +617,177 @@ static void a_repeated_lie_raises_no_new_doubt(void **state)
     test_three_end(&three);
 }
 
+/* Outdated answers */
+
+enum fate { PASS, DROP, HOLD };
+
+static int hold_answers(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    (void)context, (void)from;
+    return to == CACHE && module == GOSSIP_MODULE_QUORUM && type == QUORUM_HELD ? HOLD : PASS;
+}
+
+/* The cache audits as often as it may, and every answer waits while further commits and phases of the change pass. */
+static void audit_during_change(struct test_three *three, const size_t next[VOTERS], uint64_t delay_ms)
+{
+    struct attached_volume *attached =
+        attached_volume_find(&world_peer(three->world, CACHE)->table, &three->volume);
+    const uint64_t epoch = test_configuration(three, 0)->epoch, round = attached->audit.round;
+
+    test_change_ask(three, 0, next, VOTERS);
+    for (uint64_t ms = 0; ms < 10000; ms += delay_ms) {
+        struct world_call *commits[VOTERS];
+
+        attached->audit.doubted = true;
+        attached->audit.rest_until_ms = 0;
+        activity_mark(attached);
+        for (size_t i = 0; i < VOTERS; i++) {
+            test_put_text(three->world, i, &three->views[i], (char[]){(char)('a' + i), 0}, "committed");
+            commits[i] = world_view_commit_start(three->world, i, &three->views[i]);
+        }
+
+        world_run_for(three->world, delay_ms);
+        world_network_release(three->world);
+        for (size_t i = 0; i < VOTERS; i++)
+            assert_int_equal(world_call_wait(three->world, commits[i]), 0);
+    }
+    test_change_await(three, CACHE, epoch + 1, GOSSIP_PHASE_FINAL);
+    assert_int_not_equal(attached->audit.round, round);
+}
+
+static void expect_undisputed(void *context, size_t node)
+{
+    const struct test_three *three = context;
+    if (node == CACHE && three->world != NULL)
+        assert_false(gossip_peer_is_diverged(world_peer(three->world, CACHE), &three->volume));
+}
+
+/* All voters are replaced, and then return. */
+static void a_change_of_voters_disputes_nothing(void **state)
+{
+    static const size_t FOUNDERS[] = {0, 1, 2}, OTHERS[] = {4, 5, 6};
+    (void)state;
+    for (unsigned i = 0; i < SEEDS; i++) {
+        struct world_options options;
+        struct test_three three;
+        world_options_default(&options);
+        options.seed = 760 + i;
+        options.nodes = options.candidates = 2 * VOTERS + 1;
+        options.after_step = expect_undisputed;
+        options.context = &three;
+        test_three_begin(&three, &options);
+        if (cache_votes(&three)) {
+            test_change_ask(&three, 0, FOUNDERS, VOTERS);
+            test_change_await(&three, CACHE, 2, GOSSIP_PHASE_FINAL);
+        }
+
+        world_network_set_filter(three.world, hold_answers, NULL);
+        audit_during_change(&three, OTHERS, 100 << i);
+        audit_during_change(&three, FOUNDERS, 100 << i);
+
+        world_network_set_filter(three.world, NULL, NULL);
+        world_network_release(three.world);
+        test_converge(three.world, 60000);
+        test_three_end(&three);
+    }
+}
+
+#define ELECTION_MS                                                                                          \
+    10000 /* It gives the cache the time to ask each member before the member misses its leader. */
+
+/* The leader of the control log commits an entry, and only the cache hears of that. */
+struct untold_commit {
+    struct world *world;
+    size_t leader;
+    uint64_t commit_index; /* before that entry */
+    bool may_elect;        /* The other members can elect a leader, which then cannot commit. */
+    bool holds_answers;    /* to the cache */
+};
+
+static struct gossip_control_status control_status_of(struct world *world, size_t node)
+{
+    struct gossip_control_status status;
+    gossip_control_status(gossip_peer_control(world_peer(world, node)), &status);
+    return status;
+}
+
+static bool is_leader(struct world *world, size_t node)
+{
+    const struct replica_id store = world_store(world, node), leader = control_status_of(world, node).leader;
+    return replica_id_equal(&leader, &store);
+}
+
+static int keep_commit_untold(void *context, size_t from, size_t to, enum gossip_module module, uint8_t type)
+{
+    const struct untold_commit *untold = context;
+
+    if (module != GOSSIP_MODULE_CONTROL || from == CACHE)
+        return PASS;
+    if (to == CACHE)
+        return untold->holds_answers ? HOLD : PASS;
+    if (world_node_is_up(untold->world, untold->leader))
+        return control_status_of(untold->world, untold->leader).commit_index > untold->commit_index ? DROP
+                                                                                                    : PASS;
+    return untold->may_elect && type != CONTROL_APPENDED ? PASS : DROP;
+}
+
+static bool has_successor(void *context)
+{
+    const struct untold_commit *untold = context;
+    return is_leader(untold->world, (untold->leader + 1) % VOTERS) ||
+           is_leader(untold->world, (untold->leader + 2) % VOTERS);
+}
+
+/* The leader dies before the other members learn that it has committed a new volume. They tell the cache that they lack the
+ * volume, and their later answers are delayed until the cache has waited long enough for the dead member. */
+static void outdate_answers_of_members(bool may_elect)
+{
+    struct test_three three;
+    test_three_default(&three, 770, VOTERS + 1);
+    for (size_t i = 0; i < VOTERS; i++)
+        world_peer(three.world, i)->control->options.election_ms = ELECTION_MS;
+    world_run_for(three.world, 3000);
+
+    struct untold_commit untold = {.world = three.world, .may_elect = may_elect};
+    while (!is_leader(three.world, untold.leader))
+        untold.leader++;
+    untold.commit_index = control_status_of(three.world, untold.leader).commit_index;
+    world_network_set_filter(three.world, keep_commit_untold, &untold);
+
+    const struct gossip_control *copy = gossip_peer_control(world_peer(three.world, CACHE));
+    assert_int_equal(world_call_wait(three.world, world_cluster_create_start(three.world, CACHE, "later")),
+                     0);
+    assert_non_null(gossip_control_volume_by_name(copy, "later"));
+    world_node_crash(three.world, untold.leader, true);
+    if (may_elect)
+        assert_true(world_run_until(three.world, has_successor, &untold, 6 * ELECTION_MS));
+    world_run_for(three.world, ELECTION_MS * 3 / 4);
+
+    untold.holds_answers = true;
+    world_run_for(three.world, DISSENT_ABSENT_MS);
+    untold.holds_answers = false;
+    world_network_release(three.world);
+    world_run_for(three.world, 1000);
+    assert_non_null(gossip_control_volume_by_name(copy, "later"));
+
+    world_network_set_filter(three.world, NULL, NULL);
+    world_node_boot(three.world, untold.leader);
+    test_converge(three.world, 20 * ELECTION_MS);
+    test_three_end(&three);
+}
+
+static void outdated_answers_of_followers_lose_no_volume(void **state)
+{
+    (void)state;
+    outdate_answers_of_members(false /* may elect */);
+}
+
+static void outdated_answers_of_a_new_leader_lose_no_volume(void **state)
+{
+    (void)state;
+    outdate_answers_of_members(true /* may elect */);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -635,6 +808,9 @@ int main(void)
         cmocka_unit_test(a_liar_and_a_lagging_voter_change_nothing),
         cmocka_unit_test(voters_that_lack_different_commits_have_lost_nothing),
         cmocka_unit_test(a_repeated_lie_raises_no_new_doubt),
+        cmocka_unit_test(a_change_of_voters_disputes_nothing),
+        cmocka_unit_test(outdated_answers_of_followers_lose_no_volume),
+        cmocka_unit_test(outdated_answers_of_a_new_leader_lose_no_volume),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

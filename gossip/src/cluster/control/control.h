@@ -201,6 +201,7 @@ struct control_lost {
 };
 struct control_audit {
     struct dissent dissent;
+    uint64_t term; /* in which dissent.lacks was collected */
     uint64_t
         confirmed_ms; /* wall time at which the copy was current, up to an hour before the last such time */
     struct control_lost *lost; /* the volumes that the last pull removed although they were not deleted */
@@ -631,7 +632,8 @@ int control_serve_message(struct gossip_control *control, const struct gossip_me
 struct control_claim {
     uint64_t index, count;
     uint64_t fingerprint; /* 0: it has sent none */
-    bool has_leader;
+    uint64_t term;
+    struct replica_id leader; /* of that term; zero: it knows none */
 };
 /* Of the registry as that principal (NULL: this node) sees it. It is never 0. */
 uint64_t control_audit_fingerprint(const struct control_registry *registry,

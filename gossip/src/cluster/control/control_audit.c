@@ -5,6 +5,11 @@
  * is therefore compared with the copy, and once the dissent prevails (dissent.h) the next pull replaces the
  * copy.
  *
+ * Within one history, all members but one can have a lower index too, because they learn of a commit after the
+ * leader. But a leader never lacks an entry of its own term or an earlier one (control_serve.c), and after a
+ * later term has committed an entry, no majority answers in the former term. So lacks count only within one term,
+ * and only together with the leader's. That holds however late the answers arrive.
+ *
  * A volume that was created after the snapshot then leaves the registry without having been deleted. It is
  * reported as lost, so that the node keeps what it has of it. */
 #include "cluster/control/control.h"
@@ -58,6 +63,17 @@ static void confirm(struct gossip_control *control, struct gossip_update *update
     replica_kv_batch_put(&update->log, CONFIRM_KEY, strlen(CONFIRM_KEY), value, sizeof value);
 }
 
+/* Whether the dissent is more than the lag of followers. */
+static bool is_conclusive(const struct gossip_control *control, const struct replica_id *leader)
+{
+    const struct dissent *dissent = &control->audit.dissent;
+    const int seat = control_member_index(control, leader);
+
+    if (gossip_configuration_decides(&control->members, dissent->contradicts))
+        return true;
+    return seat >= 0 && ((dissent->lacks | dissent->contradicts) >> seat & 1) != 0;
+}
+
 bool control_audit_hear(struct gossip_control *control, const struct replica_id *from,
                         const struct control_claim *claim, struct gossip_update *update)
 {
@@ -66,8 +82,13 @@ bool control_audit_hear(struct gossip_control *control, const struct replica_id 
     const gossip_seat_set bit = (gossip_seat_set)1 << control_member_index(control, from);
     dissent->lacks &= ~bit;
     dissent->contradicts &= ~bit;
-    if (!claim->has_leader)
+    if (replica_id_is_zero(&claim->leader))
         return false; /* a member without a leader may be far behind */
+
+    if (claim->term != control->audit.term) {
+        control->audit.term = claim->term;
+        dissent->lacks = 0;
+    }
     if (claim->index < registry->index)
         dissent->lacks |= bit;
     else if (claim->index == registry->index &&
@@ -80,7 +101,7 @@ bool control_audit_hear(struct gossip_control *control, const struct replica_id 
         control->copy.news = true; /* the next pull comes soon */
     return dissent_prevails(dissent, &control->members, control->member,
                             (uint64_t)control->options.election_ms * LAG_ELECTIONS, control->now_ms) &&
-           ((dissent->lacks | dissent->contradicts) & bit) != 0;
+           ((dissent->lacks | dissent->contradicts) & bit) != 0 && is_conclusive(control, &claim->leader);
 }
 
 /* A deleted volume stays in the registry for a day. A volume that was live more recently cannot have

@@ -353,9 +353,10 @@ static int take_state(struct gossip_control *control, const struct replica_id *f
     const struct control_claim claim = {.index = state->index,
                                         .count = state->count,
                                         .fingerprint = state->fingerprint,
-                                        .has_leader = !replica_id_is_zero(&state->leader)};
+                                        .term = state->term,
+                                        .leader = state->leader};
     struct control_copy *copy = &control->copy;
-    if (claim.has_leader)
+    if (!replica_id_is_zero(&claim.leader))
         copy->answered_ms = control->now_ms;
     if (control->keeps_log) {
         end_pull(control);

@@ -77,6 +77,20 @@ static int pack_changed(const struct gossip_control *control, const struct gossi
     return items->failed ? REPLICA_E_NOMEM : 0;
 }
 
+/* The leader that a member names to a copy with that index. If the member is behind the copy, naming a leader says that
+ * the copy's history may be lost (control_audit.c). So it first applies all that it knows to be committed, and an
+ * entry of this term, which commits whatever earlier leaders have left. */
+static struct replica_id leader_to_name(const struct gossip_control *control, uint64_t cursor)
+{
+    const uint64_t index = control->registry.index;
+    uint64_t term = 0;
+    assert(control->keeps_log);
+
+    const bool is_current =
+        index == control->commit && control_log_term(&control->log, index, &term) && term == control->term;
+    return cursor <= index || is_current ? control->leader : (struct replica_id){{0}};
+}
+
 /* Who is no member of the log names those that are, for one who begins or has lost sight of them, and no
  * volumes. */
 static void serve(struct gossip_control *control, const struct gossip_principal *to, uint64_t cursor,
@@ -92,7 +106,7 @@ static void serve(struct gossip_control *control, const struct gossip_principal 
         update->failed = true;
     const struct control_state state = {
         .members = control->registry.members,
-        .leader = member ? control->leader : control->hint,
+        .leader = member ? leader_to_name(control, cursor) : control->hint,
         .term = member ? control->term : control->hint_term,
         .index = member ? control->registry.index : cursor,
         .count = member ? control->registry.n : 0,

@@ -113,6 +113,21 @@ class Conflicts(TwoMounts):
         self.assertEqual([read(f"{top}/d/{name}") for name in ("early", "late")], [b"replaced", b"saved"])
         self.assertEqual([read(path) for path in glob.glob(f"{top}/lost+found-*/d/*")], [b"saved"])
 
+    def test_lines_outlive_the_only_hard_link_that_they_have_reached(self):
+        head = b"head\n" * 9999
+        self.begin(lambda top: (write(f"{top}/log", head), os.link(f"{top}/log", f"{top}/copy")))
+        os.remove(f"{self.a}/log")
+        self.commit(self.first)
+
+        append(f"{self.b}/log", b"line\n")
+        self.second.cli("commit", self.b)
+        self.assertEqual(read(self.published() + "/d/copy"), head + b"line\n")
+
+        os.remove(f"{self.b}/copy")
+        result = self.second.cli("commit", self.b, check=6)
+        self.assertIn(b"lost+found-", result.stderr)
+        self.assertEqual([read(path) for path in glob.glob(f"{self.published()}/lost+found-*/d/log")], [head + b"line\n"])
+
     def test_an_unfinished_save_through_a_hard_link_brings_no_old_data_back(self):
         self.begin(lambda top: (write(f"{top}/last", b"\0step 100"), os.link(f"{top}/last", f"{top}/best")))
         write(f"{self.a}/tmp", b"\0step 9000")

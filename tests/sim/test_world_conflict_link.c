@@ -1,6 +1,8 @@
 /* Hard links do not change what becomes of a write that meets another writer. */
 #include "conflict_steps.h"
 
+#include "replica/nameless.h"
+
 static int note_other_name(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct change *change = context;
@@ -35,46 +37,69 @@ static void a_save_through_either_name_conflicts_with_a_file_that_replaces_it(vo
     }
 }
 
-/* What STALE does with the names of its file around a write. Each letter is one step. */
+/* No commit begins in between. */
+static void rename_away_and_back(const char *path)
+{
+    struct change away = {.path = path, .to = "away"};
+
+    assert_int_equal(world_edit(three.world, STALE, &three.views[STALE], rename_by_name, &away), 0);
+    edit(STALE, rename_by_name, (struct change){.path = "away", .to = path});
+}
+
+/* What STALE does with the names of its file around a write. Each letter is one step:
+ *
+ *   w, W   write through "run/log", or through "link"     c, C   commit, or begin a commit
+ *   l      make that link                                 p      pause until a voter has removed nameless objects
+ *   u      remove it                                      f, d   rename the file, or its directory, away and back
+ *   m      change the mode                                r      reload */
+static void take_step(char step, void (*write)(const char *path))
+{
+    switch (step) {
+    case 'w':
+        write("run/log");
+        break;
+    case 'W':
+        write("link");
+        break;
+    case 'l':
+        edit(STALE, link_path, (struct change){.path = "run/log", .to = "link"});
+        break;
+    case 'u':
+        edit(STALE, remove_path, (struct change){.path = "link"});
+        break;
+    case 'm':
+        edit(STALE, set_mode, (struct change){.path = "run/log", .mode = 0600});
+        break;
+    case 'p':
+        world_run_for(three.world, 2 * REPLICA_NAMELESS_PAUSE_MS);
+        break;
+    case 'r':
+        reload(STALE);
+        break;
+    case 'c':
+        commit(STALE);
+        break;
+    case 'C':
+        start_commit(STALE, REPLICA_COMMIT_TIMER);
+        break;
+    case 'f':
+        rename_away_and_back("run/log");
+        break;
+    default:
+        assert_int_equal(step, 'd');
+        rename_away_and_back("run");
+    }
+}
+
 static void take_steps(const char *steps, void (*write)(const char *path))
 {
-    for (const char *step = steps; *step != '\0'; step++) {
-        switch (*step) {
-        case 'w':
-            write("run/log");
-            break;
-        case 'W':
-            write("link");
-            break;
-        case 'l':
-            edit(STALE, link_path, (struct change){.path = "run/log", .to = "link"});
-            break;
-        case 'u':
-            edit(STALE, remove_path, (struct change){.path = "link"});
-            break;
-        case 'c':
-            commit(STALE);
-            break;
-        case 'C':
-            start_commit(STALE, REPLICA_COMMIT_TIMER);
-            break;
-        case 'f':
-            edit(STALE, rename_by_name, (struct change){.path = "run/log", .to = "away"});
-            edit(STALE, rename_by_name, (struct change){.path = "away", .to = "run/log"});
-            break;
-        default:
-            assert_int_equal(*step, 'd');
-            edit(STALE, rename_by_name, (struct change){.path = "run", .to = "away"});
-            edit(STALE, rename_by_name, (struct change){.path = "away", .to = "run"});
-        }
-    }
+    for (const char *step = steps; *step != '\0'; step++)
+        take_step(*step, write);
     commit(STALE);
 }
 
-/* w: write; l: link; W: write through that link; u: remove it; c: commit; C: begin a commit; f and d: rename the file or its directory
- * away and back */
-static const char *const DETOURS[] = {"wl", "lw",  "wlu",  "luw",  "lcw",   "lcwu", "lucw",
-                                      "lW", "lWu", "lcWu", "lCWu", "lcWcu", "wf",   "wd"};
+static const char *const DETOURS[] = {"wl", "lw",  "wlu",  "luw",  "lcw",   "lcwu", "lucw", "lucpw",
+                                      "lW", "lWu", "lcWu", "lCWu", "lcWcu", "lfw",  "wf",   "wd"};
 
 static void append_own_line(const char *path)
 {
@@ -94,6 +119,7 @@ static void links_and_renames_keep_no_appended_line_from_merging(void **state)
         take_steps("w", append_own_line);
         see("run/log", "head\na\nb\nb\n");
         assert_int_equal(lost_versions(), 0);
+        assert_int_equal(copies_of(STALE).n, 0);
         end();
     }
 }
@@ -133,6 +159,265 @@ static void lines_reach_the_file_that_has_replaced_a_hard_link(void **state)
     end();
 }
 
+/* Names that the other writer has removed */
+
+static void begin_linked(const char *text)
+{
+    begin("run/log", text);
+    take_steps("l", NULL);
+    reload(STALE);
+    reload(OTHER);
+}
+
+static void remove_elsewhere(const char *path)
+{
+    edit(OTHER, remove_path, (struct change){.path = path});
+    commit(OTHER);
+}
+
+static void a_write_revives_no_removed_name_while_the_file_has_another(void **state)
+{
+    (void)state;
+    begin_linked("head\n");
+    remove_elsewhere("run/log");
+
+    take_steps("wcw", append_own_line);
+    see("link", "head\nb\nb\n");
+    assert_int_equal(mode_of("run/log"), 0);
+    assert_int_equal(copies_of(STALE).n, 0);
+    end();
+}
+
+static void a_log_whose_last_name_was_removed_begins_again(void **state)
+{
+    static const char *const STEPS[] = {"ucw", "ucpw"};
+    (void)state;
+
+    for (size_t i = 0; i < sizeof STEPS / sizeof *STEPS; i++) {
+        begin_linked("head\n");
+        remove_elsewhere("run/log");
+
+        take_steps(STEPS[i], append_own_line);
+        see("run/log", "b\n");
+        assert_int_equal(copies_of(STALE).n, 0);
+        end();
+    }
+}
+
+static void a_linked_log_that_was_written_and_removed_begins_again(void **state)
+{
+    (void)state;
+    begin_linked("head\n");
+    append(OTHER, "run/log", "a\n");
+    remove_elsewhere("link");
+    remove_elsewhere("run/log");
+
+    take_steps("wcw", append_own_line);
+    see("run/log", "b\nb\n");
+    assert_int_equal(copies_of(STALE).n, 0);
+    end();
+}
+
+/* The program may have opened either name, whichever its mount has guessed. */
+static void a_write_outlives_the_only_name_that_it_has_reached(void **state)
+{
+    static const char *const STEPS[] = {"wu", "uw", "Wu", "wcu", "Wcu", "wCu", "wcmu", "wcur"};
+    (void)state;
+
+    for (size_t i = 0; i < sizeof STEPS / sizeof *STEPS; i++) {
+        begin_linked("head\n");
+        remove_elsewhere("run/log");
+
+        take_steps(STEPS[i], append_own_line);
+        assert_int_equal(mode_of("link"), 0);
+        see_copy("", "head\nb\n", true);
+        end();
+    }
+}
+
+static void a_write_outlives_the_name_at_which_it_has_begun_again(void **state)
+{
+    (void)state;
+    begin_linked("head\n");
+    remove_elsewhere("link");
+    remove_elsewhere("run/log");
+
+    take_steps("Wcpu", append_own_line);
+    see_copy("", "head\nb\n", true);
+    end();
+}
+
+#define OWNER 1000
+
+static int set_owner(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct change *change = context;
+    struct replica_version version = {0};
+
+    int rv = replica_view_lookup(view, PATH(change->path), &version);
+    version.entry.uid = OWNER;
+    if (rv == 0)
+        rv = replica_view_write(view, PATH(change->path), &version.entry, log);
+    replica_version_close(&version);
+    return rv;
+}
+
+/* Only its owner may enter lost+found-…. */
+static void the_copy_of_a_linked_file_is_in_a_directory_of_its_owner(void **state)
+{
+    struct replica_version directory = {0};
+    (void)state;
+    begin_linked("head\n");
+    remove_elsewhere("run/log");
+
+    append_own_line("run/log");
+    edit(STALE, set_owner, (struct change){.path = "run/log"});
+    take_steps("cu", NULL);
+
+    const struct copies copies = copies_of(STALE);
+    const struct replica_path top = {copies.last, strcspn(copies.last, "/")};
+    reload(JUDGE);
+    assert_int_equal(copies.n, 1);
+    assert_int_equal(replica_view_lookup(view_of(JUDGE), top, &directory), 0);
+    assert_int_equal(directory.entry.uid, OWNER);
+    replica_version_close(&directory);
+    end();
+}
+
+static void two_writers_remove_a_file_that_neither_has_written_since(void **state)
+{
+    (void)state;
+    for (int is_written_before = 0; is_written_before < 2; is_written_before++) {
+        begin_linked("head\n");
+        take_steps(is_written_before ? "w" : "m", append_own_line);
+        reload(OTHER);
+        remove_elsewhere("run/log");
+
+        take_steps("mu", NULL);
+        assert_int_equal(mode_of("run/log") + mode_of("link"), 0);
+        assert_int_equal(copies_of(STALE).n, 0);
+        end();
+    }
+}
+
+/* Random steps */
+
+#define RANDOM_STEPS 7
+
+enum rival { RESTS, APPENDS, REPLACES, REMOVES, RENAMES, REMOVES_LINK, REMOVES_BOTH, RIVALS };
+
+static bool is_shown(size_t node, const char *path, const char *text)
+{
+    struct replica_buffer bytes = {0};
+
+    const bool has_text = world_view_read(three.world, node, &three.views[node], path, &bytes) == 0 &&
+                          replica_buffer_append(&bytes, "", 1) == 0 &&
+                          strstr((const char *)bytes.data, text) != NULL;
+    replica_buffer_close(&bytes);
+    return has_text;
+}
+
+static void act_as_rival(enum rival rival)
+{
+    reload(OTHER);
+    if (rival == APPENDS)
+        append(OTHER, "run/log", "a\n");
+    if (rival == REPLACES) {
+        save(OTHER, "new", "a\n");
+        edit(OTHER, rename_by_name, (struct change){.path = "new", .to = "run/log"});
+    }
+    if (rival == RENAMES)
+        edit(OTHER, rename_by_name, (struct change){.path = "run/log", .to = "rotated"});
+    if (rival == REMOVES || rival == REMOVES_BOTH)
+        edit(OTHER, remove_path, (struct change){.path = "run/log"});
+    if ((rival == REMOVES_LINK || rival == REMOVES_BOTH) && is_shown(OTHER, "link", ""))
+        edit(OTHER, remove_path, (struct change){.path = "link"});
+    commit(OTHER);
+}
+
+/* A mount counts a save for each name that its programs have used. */
+static void save_own_text(const char *path)
+{
+    const char *other = strcmp(path, "link") == 0 ? "run/log" : "link";
+
+    save(STALE, path, "b\n");
+    if (is_shown(STALE, other, ""))
+        edit(STALE, note_other_name, (struct change){.path = path, .to = other});
+}
+
+static char draw_step(struct gossip_random *random)
+{
+    const char *choices = "wlllcccCpmfdr";
+
+    /* A reload may have shown that the other writer has removed the file. */
+    if (!is_shown(STALE, "run/log", ""))
+        choices = "wc";
+    else if (is_shown(STALE, "link", ""))
+        choices = "wWWWuuucccCpmfdr";
+    return choices[gossip_random_below(random, strlen(choices))];
+}
+
+static bool has_volume_text(const char *text)
+{
+    const struct copies copies = copies_of(STALE);
+    const char *const places[] = {"run/log", "link", "rotated", copies.last};
+    bool has_text = false;
+
+    reload(JUDGE);
+    for (size_t i = 0; i < sizeof places / sizeof *places; i++)
+        has_text |= is_shown(JUDGE, places[i], text);
+    return has_text;
+}
+
+static void try_seed(uint64_t seed)
+{
+    static void (*const WRITES[])(const char *) = {append_own_line, change_own_rows, save_own_text};
+    struct gossip_random random;
+    char steps[RANDOM_STEPS + 1] = "";
+    bool is_ours_kept = false;
+
+    gossip_random_init(&random, seed, 0 /* stream */);
+    void (*const write)(const char *) = WRITES[gossip_random_below(&random, 3)];
+    const enum rival rival = (enum rival)gossip_random_below(&random, RIVALS);
+    if (gossip_random_below(&random, 2) == 0)
+        begin_linked("rows: 0");
+    else
+        begin("run/log", "rows: 0");
+    act_as_rival(rival);
+
+    /* The writer gives up its text only by removing the last name that shows it. */
+    for (size_t i = 0; i < RANDOM_STEPS; i++) {
+        steps[i] = draw_step(&random);
+        take_step(steps[i], write);
+        if (strchr("wWu", steps[i]) != NULL)
+            is_ours_kept = is_shown(STALE, "run/log", "b") || is_shown(STALE, "link", "b");
+    }
+    take_steps("cp", NULL);
+
+    /* After a reload, a write may knowingly replace their text. */
+    const bool has_seen = strchr(steps, 'r') != NULL;
+    const bool is_theirs_kept = (rival == APPENDS || rival == REPLACES) &&
+                                (write == append_own_line || (write == change_own_rows && !has_seen));
+    const bool is_merged = rival == RESTS || (rival == APPENDS && write == append_own_line);
+
+    if (is_ours_kept && !has_volume_text("b"))
+        fail_msg("seed %d, steps %s: our write is lost", (int)seed, steps);
+    if (is_theirs_kept && !has_volume_text("a"))
+        fail_msg("seed %d, steps %s: their write is lost", (int)seed, steps);
+    if (is_merged && copies_of(STALE).n > 0)
+        fail_msg("seed %d, steps %s: a false conflict", (int)seed, steps);
+    end();
+}
+
+static void the_volume_keeps_each_write_that_the_view_still_shows(void **state)
+{
+    const uint64_t seeds = getenv("REMORA_TEST_LONG") != NULL ? 5000 : 150;
+    (void)state;
+
+    for (uint64_t seed = 1; seed <= seeds; seed++)
+        try_seed(seed);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -140,6 +425,14 @@ int main(void)
         cmocka_unit_test(links_and_renames_keep_no_appended_line_from_merging),
         cmocka_unit_test(links_and_renames_hide_no_conflict_of_a_change_in_place),
         cmocka_unit_test(lines_reach_the_file_that_has_replaced_a_hard_link),
+        cmocka_unit_test(a_write_revives_no_removed_name_while_the_file_has_another),
+        cmocka_unit_test(a_log_whose_last_name_was_removed_begins_again),
+        cmocka_unit_test(a_linked_log_that_was_written_and_removed_begins_again),
+        cmocka_unit_test(a_write_outlives_the_only_name_that_it_has_reached),
+        cmocka_unit_test(a_write_outlives_the_name_at_which_it_has_begun_again),
+        cmocka_unit_test(the_copy_of_a_linked_file_is_in_a_directory_of_its_owner),
+        cmocka_unit_test(two_writers_remove_a_file_that_neither_has_written_since),
+        cmocka_unit_test(the_volume_keeps_each_write_that_the_view_still_shows),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -97,6 +97,26 @@ static struct replica_view_aside_name name_directory(const struct replica_view *
     return replica_view_aside_name(&salt, view->frozen.time_ms);
 }
 
+/* A hard link has no owner of its own. */
+static int find_owner(struct replica_view *view, const struct replica_entry *entry,
+                      struct view_copy_place *place)
+{
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = entry->object};
+    struct replica_version object = {0};
+    bool is_overlaid;
+    int rv = 0;
+
+    if (entry->kind == REPLICA_KIND_LINK) {
+        rv = view_record_merged(view, &name, &object, &is_overlaid);
+        entry = &object.entry;
+    }
+    place->uid = entry->uid;
+    place->gid = entry->gid;
+
+    replica_version_close(&object);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* A removed object keeps its entry. */
+}
+
 int view_copies_choose(struct replica_reconciliation *reconciliation, const struct replica_op *file,
                        bool is_in_place, struct view_copy_place *ret_place)
 {
@@ -104,10 +124,13 @@ int view_copies_choose(struct replica_reconciliation *reconciliation, const stru
     char text[REPLICA_PATH_MAX + 1];
     struct replica_buffer value = {0};
     struct copy_record record = {.generation = 0};
+    struct view_copy_place place = {0};
     struct replica_path path;
     struct map_key key;
 
     int rv = name_file(view, file, text, &path);
+    if (rv == 0)
+        rv = find_owner(view, &file->entry, &place);
     if (rv != 0)
         return rv;
 
@@ -123,18 +146,20 @@ int view_copies_choose(struct replica_reconciliation *reconciliation, const stru
 
     /* After a reload, the file no longer continues its former copy, which has to stay. */
     if (record.generation <= view->generations.floor)
-        record.directory = name_directory(view, file->entry.uid);
+        record.directory = name_directory(view, place.uid);
     record.commit = view->frozen.commit;
     record.generation = view->frozen.high;
     REPLICA_RECORD_PUT(reconciliation->step->log, key.bytes, key.size, code_copy, &record);
 
     view->has_copies = true;
-    *ret_place = (struct view_copy_place){record.directory, file->entry.uid, file->entry.gid};
+    place.directory = record.directory;
+    *ret_place = place;
     return 0;
 }
 
 /* The op builds on whatever the volume has at its path. A directory that exists, or a file that does not, needs none. */
-static int add_op(struct replica_reconciliation *reconciliation, struct replica_op op)
+static int add_op(struct replica_reconciliation *reconciliation, const struct view_copy_place *place,
+                  struct replica_op op)
 {
     const struct replica_target_name name = view_name_of(op.path);
     struct replica_version there = {0};
@@ -142,9 +167,10 @@ static int add_op(struct replica_reconciliation *reconciliation, struct replica_
     const int rv = view_sides_read_theirs(reconciliation, &name, &there);
     op.base = there.tombstone ? (struct replica_stamp){0} : there.stamp;
 
-    const bool is_needless = op.tombstone ? there.tombstone
-                                          : !there.tombstone && op.entry.kind == REPLICA_KIND_DIRECTORY &&
-                                                there.entry.kind == REPLICA_KIND_DIRECTORY;
+    const bool are_directories =
+        op.entry.kind == REPLICA_KIND_DIRECTORY && there.entry.kind == REPLICA_KIND_DIRECTORY;
+    const bool is_needless =
+        op.tombstone ? there.tombstone : !there.tombstone && (are_directories || place->keeps_earlier);
     if (rv == 0 && !is_needless)
         replica_op_pack(&reconciliation->copies, &op);
 
@@ -175,12 +201,12 @@ int view_copies_add(struct replica_reconciliation *reconciliation, const struct 
         parent.path = (struct replica_path){text, end};
         parent.entry.mode = end == top_size ? 0700 : 0755;
         if (text[end] == '/')
-            rv = add_op(reconciliation, parent);
+            rv = add_op(reconciliation, place, parent);
     }
 
     if (!op->tombstone && op->entry.kind == REPLICA_KIND_FILE)
         reconciliation->byte_count += op->entry.size;
-    return rv != 0 ? rv : add_op(reconciliation, copy);
+    return rv != 0 ? rv : add_op(reconciliation, place, copy);
 }
 
 /* Reports */

@@ -63,7 +63,7 @@ static bool undoes_uncommitted_rename(struct replica_view *view, const struct vi
     return has_returned(view, change->name, change->entry);
 }
 
-/* Whether a file comes straight back with the uncommitted edit or append that it had when it left. After an error, it is not known to. */
+/* Whether a file comes straight back with the uncommitted edit, append or first link that it had when it left. After an error, it is not known to. */
 static bool returns_with_change(struct replica_view *view, const struct view_intent_change *change,
                                 const struct view_record *record)
 {
@@ -71,7 +71,8 @@ static bool returns_with_change(struct replica_view *view, const struct view_int
     const struct replica_target_name from = view_name_of(change->from);
     struct view_record source = {0};
 
-    if (record->entry.kind != REPLICA_KIND_FILE || departure == NULL || !departure->tombstone ||
+    const bool is_file = record->entry.kind == REPLICA_KIND_FILE || record->entry.kind == REPLICA_KIND_LINK;
+    if (!is_file || departure == NULL || !departure->tombstone ||
         departure->generation < view->generations.dirty_low ||
         !entry_intent_continues(&departure->trace.intent))
         return false;

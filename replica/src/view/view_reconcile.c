@@ -40,6 +40,7 @@ void replica_view_reconcile_destroy(struct replica_reconciliation **reconciliati
     if (gone == NULL)
         return;
 
+    view_stranded_forget(gone);
     replica_lines_join_close(&gone->join);
     replica_buffer_close(&gone->ops);
     replica_buffer_close(&gone->copies);
@@ -277,6 +278,8 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
     struct replica_op op = sides->op;
 
     int rv = merge_entry(reconciliation, sides, &ruling.verdict, &op);
+    if (rv == 0)
+        rv = view_stranded_note(reconciliation, sides, ruling);
     if (rv != 0)
         return rv;
 
@@ -342,9 +345,12 @@ static int keep_op(struct replica_reconciliation *reconciliation, struct view_si
     struct replica_op op = sides->op;
     int rv = 0;
 
-    /* Only an overwrite has to know whether its name is still there. */
-    if (!op.tombstone && !replica_stamp_is_zero(&op.base))
+    /* An overwrite has to know whether its name is still there. Like a removal, it may also take a name from a linked file. */
+    if (!replica_stamp_is_zero(&op.base))
         rv = view_sides_read_theirs(reconciliation, &name, &sides->theirs);
+    if (rv == 0)
+        rv = view_stranded_note(reconciliation, sides,
+                                (struct view_ruling){.verdict = VIEW_STANDS, .writes_data = true});
     if (rv == 0)
         rv = date_parent(reconciliation, sides, &op);
     if (rv == 0)
@@ -386,6 +392,7 @@ static void begin_again(struct replica_reconciliation *reconciliation)
     replica_buffer_clear(&reconciliation->ops);
     replica_buffer_clear(&reconciliation->copies);
     replica_buffer_clear(&reconciliation->versions);
+    view_stranded_forget(reconciliation);
     reconciliation->offset = 0;
     reconciliation->op_count = reconciliation->byte_count = 0;
     reconciliation->has_skipped = false;
@@ -437,7 +444,11 @@ static int reconcile_some(struct replica_reconciliation *reconciliation)
         if (*step->reads >= step->reads_max && reconciliation->offset < step->ops->size)
             return REPLICA_E_AGAIN;
     }
-    return replace_list(reconciliation);
+
+    /* These commits are published as they are, or not at all. */
+    const int rv =
+        reconciliation->policy == REPLICA_RECONCILE_STRICT ? 0 : view_stranded_keep(reconciliation);
+    return rv != 0 ? rv : replace_list(reconciliation);
 }
 
 int replica_view_reconcile(struct replica_reconciliation *reconciliation,

@@ -2,14 +2,17 @@
  *
  *   view_reconcile.c   walks the op list, and carries the verdicts out
  *   view_sides.c       finds the three versions of a target
+ *   view_detach.c      hard links whose names another writer has changed
  *   view_verdict.c     the rules
  *   view_database.c    the rule for a database and its journals
+ *   view_stranded.c    a write whose file loses its last hard link
  *   view_copies.c      lost+found-…
  *   view_diverged.c    what the view shows where its commit has something else */
 #ifndef REPLICA_SRC_VIEW_RECONCILE_H
 #define REPLICA_SRC_VIEW_RECONCILE_H
 
 #include "replica/lines.h"
+#include "replica/table.h"
 #include "replica/view_reconcile.h"
 #include "view/view.h"
 
@@ -35,6 +38,8 @@ struct replica_reconciliation {
     struct replica_path parent;
     struct replica_directory_time parent_time;
 
+    struct replica_table objects; /* of view_stranded.c */
+
     struct replica_lines_join join; /* for the op at `offset` */
     bool has_given_up;
 };
@@ -49,7 +54,10 @@ struct view_sides {
     bool is_unseen;   /* Another writer has changed the target. */
     bool is_ahead;    /* The base is a version that this node has yet to apply. */
     bool is_detached; /* The view has a hard link there, but `op` has the entry of its object. */
+    struct replica_id detached_from;    /* that object */
     struct replica_buffer object_bytes; /* back that entry */
+    bool
+        is_nameless; /* `op` is that of an object which the volume has removed, together with all its names. */
 };
 
 static inline struct replica_target_name view_name_of_op(const struct replica_op *op)
@@ -79,6 +87,11 @@ struct replica_content_id view_sides_data_id(const struct replica_entry *file);
 /* Makes the commit depend on the volume's version of a target. Errors: TOOBIG (it has too many such conditions), NOMEM. */
 int view_sides_require(struct replica_reconciliation *reconciliation, const struct replica_target_name *name,
                        const struct replica_version *theirs);
+
+/* view_detach.c */
+
+/* Completes the sides of a target that another writer has changed. That concerns only hard links and their objects. */
+int view_detach_resolve(struct replica_reconciliation *reconciliation, struct view_sides *sides);
 
 /* view_verdict.c */
 
@@ -115,12 +128,22 @@ bool view_database_may_have(const struct replica_view *view, const struct replic
 int view_database_rule(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                        struct view_ruling *ruling);
 
+/* view_stranded.c */
+
+/* Notes what the op does to link objects. Errors: NOMEM. */
+int view_stranded_note(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                       struct view_ruling ruling);
+/* After the last op: adds the copies, and forgets the objects. AGAIN until 0. */
+int view_stranded_keep(struct replica_reconciliation *reconciliation);
+void view_stranded_forget(struct replica_reconciliation *reconciliation);
+
 /* view_copies.c */
 
 /* A place in lost+found-… */
 struct view_copy_place {
     struct replica_view_aside_name directory;
-    uint32_t uid, gid; /* of the directories */
+    uint32_t uid, gid;  /* of the directories */
+    bool keeps_earlier; /* An earlier copy there is not replaced. */
 };
 /* Chooses the place for the copy of a file, and remembers it for reports. */
 int view_copies_choose(struct replica_reconciliation *reconciliation, const struct replica_op *file,

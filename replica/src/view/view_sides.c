@@ -304,74 +304,6 @@ static int resolve_move(const struct replica_reconciliation *reconciliation, str
     return 0;
 }
 
-/* Our hard links */
-
-/* A save through a link may have been abandoned. Its name alone writes nothing, and must not bring the old data back. */
-static int resolve_repeated_link(struct replica_view *view, struct view_sides *sides)
-{
-    const struct replica_entry *ours = view_sides_ours(sides);
-
-    if (ours == NULL || ours->kind != REPLICA_KIND_LINK ||
-        !view_sides_have_same_data(ours, view_sides_entry(&sides->seen)))
-        return 0;
-
-    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = ours->object};
-    struct view_record object = {0};
-
-    const int rv = view_record_find_at(view, &name, view->frozen.high, &object);
-    if (rv == REPLICA_E_NOTFOUND || (rv == 0 && !view_record_is_frozen(view, object.generation)))
-        sides->intent.kind = ENTRY_EDIT;
-
-    view_record_close(&object);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
-
-/* Whether our op is a hard link at a name that the volume has given to another file. */
-static bool is_link_detached(const struct view_sides *sides)
-{
-    const struct replica_entry *ours = view_sides_ours(sides), *seen = view_sides_entry(&sides->seen),
-                               *theirs = view_sides_entry(&sides->theirs);
-
-    if (ours == NULL || ours->kind != REPLICA_KIND_LINK || view_sides_have_same_data(ours, theirs))
-        return false;
-
-    /* They have removed or renamed one name of the linked file. Our write reaches its other names, as it would on a local disk. */
-    return theirs != NULL || seen == NULL || seen->kind != REPLICA_KIND_LINK;
-}
-
-/* A write to a linked file goes to its object, which the volume's file at a detached name does not share. The object may not even have
- * another name. So if the commit writes data there, the op gets that data, and is judged as a plain file. */
-static int detach_link(struct replica_view *view, struct view_sides *sides)
-{
-    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT,
-                                             .object = sides->op.entry.object};
-    const bool was_linked = sides->seen.entry.kind == REPLICA_KIND_LINK && !sides->seen.tombstone;
-    struct view_record object = {0};
-    struct replica_version before = {0};
-
-    int rv = view_record_find_at(view, &name, view->frozen.high, &object);
-    if (rv == 0 && (object.tombstone || !view_record_is_frozen(view, object.generation)))
-        rv = REPLICA_E_NOTFOUND;
-    if (rv == 0 && was_linked)
-        rv = view_seen_find(view, &name, &before);
-
-    const struct replica_entry *seen = was_linked ? &before.entry : view_sides_entry(&sides->seen);
-    if (rv != 0 || view_sides_have_same_data(&object.entry, seen)) {
-        replica_version_close(&before);
-        view_record_close(&object);
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-    }
-
-    if (was_linked) {
-        replica_version_close(&sides->seen);
-        sides->seen = before;
-    }
-    sides->op.entry = object.entry;
-    sides->object_bytes = object.bytes;
-    sides->is_detached = true;
-    return 0;
-}
-
 /* Comparing them */
 
 static bool is_own_commit(const struct replica_view *view, const struct replica_stamp *stamp)
@@ -432,10 +364,7 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     if (!sides->is_unseen)
         return 0;
 
-    if (sides->intent.kind == ENTRY_SAVE)
-        rv = resolve_repeated_link(view, sides);
-    else if (is_link_detached(sides))
-        rv = detach_link(view, sides);
+    rv = view_detach_resolve(reconciliation, sides);
     if (rv == 0 && !sides->theirs.tombstone && sides->theirs.entry.kind == REPLICA_KIND_LINK)
         rv = follow_link(reconciliation, sides);
     return rv;

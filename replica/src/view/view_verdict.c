@@ -121,6 +121,10 @@ static enum view_verdict judge_unseen(const struct replica_reconciliation *recon
     const struct replica_entry *ours = view_sides_ours(sides), *theirs = view_sides_entry(&sides->theirs);
     const bool has_data_changed = !view_sides_have_same_data(view_sides_entry(&sides->seen), theirs);
 
+    /* No file of the volume shows that object, so it may come back. The ops for our names decide what becomes of the write. */
+    if (sides->is_nameless && deed != DEED_ATTRIBUTES)
+        return VIEW_FOLLOWS;
+
     switch (deed) {
     case DEED_SAVE:
         return judge_save(reconciliation, sides);
@@ -139,7 +143,7 @@ static enum view_verdict judge_unseen(const struct replica_reconciliation *recon
         if (view->frozen.low <= view->generations.last[VIEW_FORGOTTEN])
             return view_sides_have_same_data(ours, theirs) ? VIEW_FOLLOWS : VIEW_CONFLICTS;
 
-        /* A removed path begins again with our text, but a removed object has no name for that. */
+        /* A removed path begins again with our text, but a removed object may have names that show its last data. */
         if (theirs == NULL)
             return sides->op.target == REPLICA_TARGET_PATH ? VIEW_JOINS : VIEW_CONFLICTS;
         return theirs->kind == REPLICA_KIND_FILE ? VIEW_JOINS : VIEW_CONFLICTS;

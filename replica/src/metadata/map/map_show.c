@@ -33,8 +33,9 @@ static bool looks_like_alias(struct replica_path name)
            memcmp(name.text + name.size - ALIAS_SUFFIX, ALIAS_MARK, sizeof ALIAS_MARK - 1) == 0;
 }
 
-int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
-                       int (*visit)(void *context, const struct replica_target_name *name), void *context)
+static int each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                     bool is_linked, int (*visit)(void *context, const struct replica_target_name *name),
+                     void *context)
 {
     struct map_newest newest = {.found = {.size = 0}};
     struct map_key prefix;
@@ -44,13 +45,26 @@ int map_show_each_link(const struct replica_map *map, const struct replica_id *o
     while (map_newest_next(&newest, &scan, seq)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        if (scan.value_n != 1 || scan.value[0] != 1)
+        if (scan.value_n != 1 || scan.value[0] != is_linked)
             continue;
         scan.rv = map_key_parse_target(scan.rest, scan.rest_n - MAP_VERSION_SIZE, text, &name);
         if (scan.rv == 0)
             scan.rv = visit(context, &name);
     }
     return replica_scan_end(&scan);
+}
+
+int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                       int (*visit)(void *context, const struct replica_target_name *name), void *context)
+{
+    return each_link(map, object, seq, true, visit, context);
+}
+
+int map_show_each_former_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                              int (*visit)(void *context, const struct replica_target_name *name),
+                              void *context)
+{
+    return each_link(map, object, seq, false, visit, context);
 }
 
 int map_show_count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,

@@ -1,0 +1,221 @@
+/* A write is *stranded* if its file ends up without a name, although no writer has removed the last one. For example:
+ *
+ *   1. Another writer removes "log", which has the hard link "copy".
+ *   2. Our view still shows both names, and appends to the file. The volume has those lines under "copy".
+ *   3. Our view removes "copy", and relies on "log".
+ *
+ * The removal in step 1 came before the write, so it must not discard it. The commit therefore links the file into lost+found-….
+ * The rule needs no knowledge of the name that the program has opened, which the kernel does not pass on. */
+#include "view/view_reconcile.h"
+
+#include "replica/error.h"
+#include "replica/number.h"
+
+#include <assert.h>
+#include <stdlib.h>
+
+/* What the commit does to one link object. */
+struct object {
+    struct replica_slot slot;
+    struct replica_id id;
+    uint64_t written_ms; /* of a write that the commit makes or takes away; 0: none */
+    uint32_t removed_n;  /* names of the volume that the commit takes away */
+    bool is_settled;     /* The commit ends the object, gives it a name, or has its data in another file. */
+};
+
+/* NULL: out of memory. */
+static struct object *find_or_add(struct replica_reconciliation *reconciliation, const struct replica_id *id)
+{
+    const uint64_t hash = replica_table_hash(0, id, sizeof *id);
+
+    REPLICA_TABLE_MATCHES (struct object, object, &reconciliation->objects, slot, hash)
+        if (replica_id_equal(&object->id, id))
+            return object;
+
+    struct object *object = calloc(1, sizeof *object);
+    if (object == NULL || replica_table_add(&reconciliation->objects, &object->slot, hash) != 0) {
+        free(object);
+        return NULL;
+    }
+    object->id = *id;
+    return object;
+}
+
+/* The ops */
+
+/* The object that the op writes or names. Zero: none. */
+static struct replica_id object_of_ours(const struct view_sides *sides)
+{
+    if (sides->op.target == REPLICA_TARGET_OBJECT)
+        return sides->op.object;
+    if (!sides->op.tombstone && sides->op.entry.kind == REPLICA_KIND_LINK)
+        return sides->op.entry.object;
+    return sides->detached_from;
+}
+
+/* The op removes or replaces a link of the volume. */
+static int note_unlink(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                       const struct replica_id *id)
+{
+    const struct replica_id ours = object_of_ours(sides);
+
+    if (replica_id_equal(id, &ours))
+        return 0;
+
+    struct object *object = find_or_add(reconciliation, id);
+    if (object == NULL)
+        return REPLICA_E_NOMEM;
+    object->removed_n++;
+    return 0;
+}
+
+/* The op removes or replaces a plain file. If the view has shown a link there, an earlier commit has given that file the object's
+ * data (view_detach.c). */
+static int note_detached(struct replica_reconciliation *reconciliation, const struct view_sides *sides)
+{
+    struct replica_view *view = reconciliation->step->view, past;
+    const struct replica_target_name name = view_name_of_op(&sides->op);
+    struct replica_version shown = {0};
+
+    view_lookup_past(view, view->frozen.low - 1, &past);
+    int rv = view_record_show(&past, &name, &shown);
+    if (rv == 0 && !shown.tombstone && shown.entry.kind == REPLICA_KIND_LINK) {
+        struct object *object = find_or_add(reconciliation, &shown.entry.object);
+        if (object != NULL)
+            object->written_ms = replica_max(object->written_ms, sides->theirs.written_ms);
+        else
+            rv = REPLICA_E_NOMEM;
+    }
+
+    replica_version_close(&shown);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+static int note_ours(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                     struct view_ruling ruling)
+{
+    const struct replica_id id = object_of_ours(sides);
+    const bool is_dropped = ruling.verdict == VIEW_YIELDS;
+
+    /* An op that ends an object counts even if it is dropped, because our view then shows no name either. */
+    if (replica_id_is_zero(&id) || (is_dropped && !sides->op.tombstone))
+        return 0;
+
+    struct object *object = find_or_add(reconciliation, &id);
+    if (object == NULL)
+        return REPLICA_E_NOMEM;
+
+    const bool is_copied = !is_dropped && !view_verdict_keeps_op(ruling.verdict);
+    if (sides->op.target == REPLICA_TARGET_PATH || sides->op.tombstone || is_copied)
+        object->is_settled = true;
+    else if (ruling.writes_data)
+        object->written_ms = sides->intent.written_ms;
+    return 0;
+}
+
+int view_stranded_note(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                       struct view_ruling ruling)
+{
+    const int rv = note_ours(reconciliation, sides, ruling);
+    if (rv != 0 || !view_verdict_keeps_op(ruling.verdict) || sides->theirs.tombstone)
+        return rv;
+
+    /* view_sides_find may have replaced their link by its object's entry. */
+    if (sides->theirs.entry.kind == REPLICA_KIND_LINK)
+        return note_unlink(reconciliation, sides, &sides->theirs.entry.object);
+    if (!replica_id_is_zero(&sides->theirs.object))
+        return note_unlink(reconciliation, sides, &sides->theirs.object);
+    return sides->is_diverged ? note_detached(reconciliation, sides) : 0;
+}
+
+/* The objects */
+
+struct search {
+    struct replica_reconciliation *reconciliation;
+    struct replica_id object;
+    uint64_t written_ms; /* of its last write */
+};
+
+static int link_copy(struct replica_reconciliation *reconciliation, const struct replica_id *object,
+                     struct replica_path path)
+{
+    const struct replica_op link = {.path = path, .entry = {.kind = REPLICA_KIND_LINK, .object = *object}};
+    struct view_copy_place place;
+
+    const int rv = view_copies_choose(reconciliation, &link, true /* in place */, &place);
+    if (rv != 0)
+        return rv;
+
+    /* After a conflict in place, that copy has our data, and the object has the other writer's. */
+    place.keeps_earlier = true;
+    return view_copies_add(reconciliation, &place, &link);
+}
+
+/* Returns 1 once the file has its copy, which ends the search. */
+static int copy_if_lost_before_write(void *context, const struct replica_target_name *name)
+{
+    const struct search *search = context;
+    struct replica_version successor = {0};
+
+    int rv = view_sides_read_theirs(search->reconciliation, name, &successor);
+    const bool is_earlier = rv == 0 && successor.written_ms < search->written_ms;
+    replica_version_close(&successor);
+    if (!is_earlier)
+        return rv;
+
+    rv = link_copy(search->reconciliation, &search->object, name->path);
+    return rv != 0 ? rv : 1;
+}
+
+static int keep_if_stranded(struct replica_reconciliation *reconciliation, const struct object *object)
+{
+    const struct replica_map *map = replica_volume_map(reconciliation->step->volume);
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = object->id};
+    struct search search = {reconciliation, object->id, object->written_ms};
+    struct replica_version version = {0};
+    uint32_t names_n = 0;
+    assert(!object->is_settled);
+
+    int rv = map_show_count_links(map, &object->id, reconciliation->apply_seq, &names_n);
+    *reconciliation->step->reads += 1 + names_n;
+    if (rv != 0 || names_n > object->removed_n)
+        return rv;
+
+    /* The write may be in an earlier commit. */
+    rv = view_sides_read_theirs(reconciliation, &name, &version);
+    if (rv == 0 && !version.tombstone)
+        search.written_ms = replica_max(search.written_ms, version.written_ms);
+    replica_version_close(&version);
+
+    if (rv == 0)
+        rv = map_show_each_former_link(map, &object->id, reconciliation->apply_seq, copy_if_lost_before_write,
+                                       &search);
+    return rv < 0 ? rv : 0;
+}
+
+int view_stranded_keep(struct replica_reconciliation *reconciliation)
+{
+    const struct replica_reconcile_step *step = reconciliation->step;
+
+    REPLICA_TABLE_EACH (struct object, object, &reconciliation->objects, slot) {
+        const bool is_at_risk = !object->is_settled && (object->written_ms != 0 || object->removed_n > 0);
+        const int rv = is_at_risk ? keep_if_stranded(reconciliation, object) : 0;
+        if (rv != 0)
+            return rv;
+
+        replica_table_remove(&reconciliation->objects, &object->slot);
+        free(object);
+        if (is_at_risk && *step->reads >= step->reads_max)
+            return REPLICA_E_AGAIN;
+    }
+    return 0;
+}
+
+void view_stranded_forget(struct replica_reconciliation *reconciliation)
+{
+    REPLICA_TABLE_EACH (struct object, object, &reconciliation->objects, slot) {
+        replica_table_remove(&reconciliation->objects, &object->slot);
+        free(object);
+    }
+    replica_table_close(&reconciliation->objects);
+}

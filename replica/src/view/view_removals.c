@@ -1,6 +1,6 @@
 /* The trailing removals share a *round*, whose number is in their tombstones. A finished change begins the next
- * round, and so releases any number of them with one write. The round and its saves have a record, because a
- * node that is killed during the save must still undo the removals. */
+ * round, and so releases any number of them with one write. The round, its saves and its new directory have a record,
+ * because a node that is killed during the save must still know whether to undo the removals. */
 #include "replica/view_removals.h"
 
 #include "replica/error.h"
@@ -30,6 +30,7 @@ struct stored_round {
     bool are_trailing;
     const uint8_t *later, *saves; /* as replica_path_set_pack writes them */
     size_t later_n, saves_n;
+    struct replica_path directory; /* empty: there is none. Release 0.7 skips it. */
 };
 
 static struct removals_key removals_key_of(const struct replica_view *view)
@@ -47,6 +48,8 @@ static void code_round(struct replica_codec *c, struct stored_round *stored)
     replica_codec_bool(c, &stored->are_trailing);
     replica_codec_bin(c, &stored->later, &stored->later_n, (size_t)SAVES_MAX * 2 * REPLICA_PATH_MAX);
     replica_codec_bin(c, &stored->saves, &stored->saves_n, (size_t)SAVES_MAX * 2 * REPLICA_PATH_MAX);
+    if (replica_codec_has_more(c, stored->directory.size > 0))
+        replica_codec_str(c, &stored->directory.text, &stored->directory.size, REPLICA_PATH_MAX);
     replica_codec_end(c);
 }
 
@@ -63,6 +66,10 @@ static void store_round(struct replica_view *view, struct replica_kv_batch *log)
                                   .later_n = later.size,
                                   .saves = saves.data,
                                   .saves_n = saves.size};
+    assert(view->removals.directory.n <= 1);
+    if (view->removals.directory.n > 0)
+        stored.directory = replica_path_set_at(&view->removals.directory, 0);
+
     if (later.failed || saves.failed)
         log->failed = true;
     else
@@ -82,9 +89,11 @@ static int read_round(struct view_removals *removals, const struct replica_buffe
         rv = replica_path_set_read(stored.later, stored.later_n, &removals->later);
     if (rv == 0)
         rv = replica_path_set_read(stored.saves, stored.saves_n, &removals->saves);
+    if (rv == 0 && stored.directory.size > 0)
+        rv = replica_path_set_add(&removals->directory, stored.directory);
     if (rv != 0)
         return rv == REPLICA_E_NOMEM ? rv : REPLICA_E_CORRUPT;
-    if (removals->later.n > 0 && !stored.are_trailing)
+    if ((removals->later.n > 0 || removals->directory.n > 0) && !stored.are_trailing)
         return REPLICA_E_CORRUPT;
     if (stored.round < ROUND_OF_0_6 || removals->later.n > SAVES_MAX || removals->saves.n > SAVES_MAX)
         return REPLICA_E_CORRUPT;
@@ -225,8 +234,13 @@ static void note_directory(struct replica_view *view, struct replica_path full, 
 
     forget_saves(view, log);
     replica_path_set_close(directory);
-    if (replica_path_set_add(directory, full) != 0)
+    if (replica_path_set_add(directory, full) != 0) {
         replica_view_removals_release(view, log);
+        return;
+    }
+
+    /* Otherwise the next node would let the removals wait for a save elsewhere, and might undo them. */
+    store_round(view, log);
 }
 
 void view_removals_keep_beneath(struct replica_view *view, const struct replica_target_name *name,
@@ -353,8 +367,10 @@ bool replica_view_removals_begin_save(struct replica_view *view, struct replica_
     if (!view->removals.are_trailing)
         return false;
 
-    if (is_in_new_directory(view, path))
+    if (is_in_new_directory(view, path)) {
         replica_path_set_close(&view->removals.directory);
+        store_round(view, log);
+    }
     if (view->removals.later.n < SAVES_MAX && replica_path_set_add(&view->removals.later, path) == 0)
         store_round(view, log);
     return true;

@@ -1,4 +1,5 @@
 /* What a background commit leaves out, and that the view and the volume agree once it has been committed too. */
+#include "replica/view_leftover.h"
 #include "replica/view_removals.h"
 #include "replica/view_unfinished.h"
 #include "view/view_unfinished.h"
@@ -351,6 +352,52 @@ static void a_directory_without_a_save_is_a_change(void **state)
     assert_string_equal(published("old/shard"), "-");
 }
 
+static void restart_node(struct fixture *fixture)
+{
+    const struct replica_id id = replica_view_info(test.view)->options.id;
+
+    load_views(fixture);
+    test.view = replica_view_find(fixture->views, &id);
+}
+
+static void a_directory_without_a_save_is_a_change_after_a_restart(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    restart_node(*state);
+    begin_rewrite("run/ck-2");
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "-");
+}
+
+static void a_restart_undoes_no_removal_that_a_directory_has_released(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    begin_rewrite("run/ck-2");
+
+    /* The mount ends with its node. */
+    restart_node(*state);
+    test.open_file = NULL;
+    replica_view_leftover_mark(test.view, false /* has_last_commit */);
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "-");
+}
+
+static void the_directory_of_a_save_is_no_change_after_restarts(void **state)
+{
+    assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
+    assert_int_equal(mkdir_at(*state, test.view, "new"), 0);
+    restart_node(*state);
+    begin_rewrite("new/shard");
+    restart_node(*state);
+
+    assert_true(tick());
+    assert_string_equal(published("old/shard"), "previous*1");
+}
+
 static void a_retry_may_remove_the_abandoned_file_before_its_save(void **state)
 {
     assert_int_equal(remove_at(*state, test.view, "old/shard"), 0);
@@ -663,6 +710,9 @@ int main(void)
         TEST_OF_VIEW(a_save_after_the_next_removal_may_lie_in_another_directory),
         TEST_OF_VIEW(the_directory_of_another_programs_save_is_no_change),
         TEST_OF_VIEW(a_directory_without_a_save_is_a_change),
+        TEST_OF_VIEW(a_directory_without_a_save_is_a_change_after_a_restart),
+        TEST_OF_VIEW(a_restart_undoes_no_removal_that_a_directory_has_released),
+        TEST_OF_VIEW(the_directory_of_a_save_is_no_change_after_restarts),
         TEST_OF_VIEW(a_retry_may_remove_the_abandoned_file_before_its_save),
         TEST_OF_VIEW(a_rename_does_not_wait),
         TEST_OF_VIEW(a_removal_goes_with_its_renamed_directory),

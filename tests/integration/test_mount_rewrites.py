@@ -126,6 +126,15 @@ class Ordinary(Mounted):
         self.crash_node_under(script, "log")
         self.assertEqual(self.published("log"), b"step 1")
 
+    def test_new_text_that_is_finished_but_still_open_stays_finished_through_a_crash(self) -> None:
+        """The text has no line end, so it never becomes a log."""
+        scripts = {"synced": 'file = open(sys.argv[1], "wb", buffering=0); file.write(b"{}"); os.fsync(file.fileno())',
+                   "reopened": 'pathlib.Path(sys.argv[1]).write_bytes(b"{}"); file = open(sys.argv[1], "r+b")'}
+        for name, script in scripts.items():
+            with self.subTest(name):
+                self.crash_node_under(f"import os, pathlib, sys; {script}; print(flush=True); input()", name)
+                self.assertEqual(self.published(name), b"{}")
+
     def test_an_idle_appender_does_not_make_a_save_a_log_after_a_crash(self) -> None:
         """A shell opens a file in this way to lock it: `exec 9>>file`."""
         script = ('import sys; file = open(sys.argv[1], "wb", buffering=0); file.write(b"{"); idle = open(sys.argv[1], "ab");'

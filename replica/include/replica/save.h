@@ -33,6 +33,10 @@
 
 enum replica_save_state { REPLICA_SAVE_IN_PLACE, REPLICA_SAVE_HELD, REPLICA_SAVE_ABANDONED };
 
+/* What became of the last save of a file that is still open. The view cannot tell, because new text has no mark, so the
+ * caller keeps this for the next node. PENDING also stands for unknown. */
+enum replica_save_outcome { REPLICA_SAVE_PENDING, REPLICA_SAVE_FINISHED, REPLICA_SAVE_LOG };
+
 /* A zeroed one is IN_PLACE. Times are monotonic. */
 struct replica_save {
     uint64_t began_ms;   /* of the hold */
@@ -73,7 +77,9 @@ void replica_save_begin(struct replica_save *save, struct replica_path path, boo
 void replica_save_restore(struct replica_save *save, struct replica_path path,
                           enum replica_view_file_state state, const char *sample, uint64_t size,
                           uint64_t now_ms);
-/* After that, if its writer has opened it with O_APPEND. */
+/* After that, with the last node's replica_save_outcome. */
+void replica_save_restore_outcome(struct replica_save *save, enum replica_save_outcome outcome);
+/* Finally, if its writer has opened it with O_APPEND. */
 void replica_save_restore_appender(struct replica_save *save);
 void replica_save_write(struct replica_save *save, const struct replica_save_write *write, uint64_t now_ms);
 /* The writer has closed a descriptor, of which it may have a duplicate. One of the next two events says which. */
@@ -96,6 +102,7 @@ void replica_save_tick(struct replica_save *save, uint64_t now_ms);
 
 /* The mark that the view should have. If it differs from `recorded`, the caller sets both. */
 enum replica_view_mark replica_save_mark(const struct replica_save *save);
+enum replica_save_outcome replica_save_outcome(const struct replica_save *save);
 /* Whether the caller must call replica_view_removals_await now, whose result is `is_awaited`. A new file that is
  * still empty may be a lock file or a buffered log, and delays nothing. */
 bool replica_save_delays_removals(const struct replica_save *save);

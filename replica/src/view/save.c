@@ -130,7 +130,7 @@ void replica_save_restore(struct replica_save *save, struct replica_path path,
         replica_save_open(save, state, false /* appends */);
         return;
     case REPLICA_VIEW_FILE_NEW:
-        /* A save without a mark is new text. Any other file was a log, or finished. */
+        /* A save without a mark is new text. Any other file was a log, or finished. The outcome decides about text. */
         if (size == 0 || sample == NULL ||
             !is_text(&(struct replica_save_write){.data = sample, .n = size}, &has_line))
             return;
@@ -152,7 +152,19 @@ void replica_save_restore(struct replica_save *save, struct replica_path path,
         examine(save, &(struct replica_save_write){.data = sample, .n = size}, now_ms);
 }
 
-/* New text has no mark, so its hold was restored on a guess. The first appended line had ended it. */
+void replica_save_restore_outcome(struct replica_save *save, enum replica_save_outcome outcome)
+{
+    /* The outcome is not stored together with the mark, so it may be that of the save before. */
+    if (save->recorded != REPLICA_VIEW_MARK_NONE)
+        return;
+
+    if (outcome == REPLICA_SAVE_LOG)
+        become_log(save);
+    else if (outcome == REPLICA_SAVE_FINISHED)
+        save->state = REPLICA_SAVE_IN_PLACE;
+}
+
+/* Release 0.7 keeps no outcome, so the hold of its new text is a guess. The first appended line had ended it. */
 void replica_save_restore_appender(struct replica_save *save)
 {
     if (save->state == REPLICA_SAVE_HELD && save->recorded == REPLICA_VIEW_MARK_NONE)
@@ -309,6 +321,17 @@ enum replica_view_mark replica_save_mark(const struct replica_save *save)
     if (is_new_text(save) || save->may_be_closed)
         return REPLICA_VIEW_MARK_NONE;
     return save->is_passed ? REPLICA_VIEW_MARK_PASSED : REPLICA_VIEW_MARK_UNFINISHED;
+}
+
+enum replica_save_outcome replica_save_outcome(const struct replica_save *save)
+{
+    if (save->is_log)
+        return REPLICA_SAVE_LOG;
+
+    /* As for the mark, a close counts before the node has made sure of it. */
+    if (save->state == REPLICA_SAVE_IN_PLACE || (save->state == REPLICA_SAVE_HELD && save->may_be_closed))
+        return REPLICA_SAVE_FINISHED;
+    return REPLICA_SAVE_PENDING;
 }
 
 bool replica_save_delays_removals(const struct replica_save *save)

@@ -211,9 +211,12 @@ static void mount_restart(bool resumes)
     for (size_t i = 0; i < FILES_N; i++) {
         struct open_file *file = &mount.files[i];
         file->is_open = file->is_open && resumes;
-        if (file->is_open)
+        if (file->is_open) {
+            const enum replica_save_outcome outcome = replica_save_outcome(&file->save);
             replica_save_restore(&file->save, support_path(NAMES[i]), mount_state(i), file->data, file->size,
                                  mount.now_ms);
+            replica_save_restore_outcome(&file->save, outcome);
+        }
         file->save.follows_removals =
             file->is_open && replica_view_removals_are_before(mount.view, support_path(NAMES[i]));
     }

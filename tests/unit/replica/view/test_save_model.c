@@ -387,15 +387,15 @@ static void commit_explicitly(enum replica_commit_cause cause)
 
 /* The node */
 
-/* The next node knows only whether a file has a committed version, and takes an open one without any for a new
- * file that is being saved. The programs for which that is wrong finish first. */
+/* The next node assumes that a save replaces data exactly if its file has a committed version. The programs for
+ * which that is wrong finish first. */
 static bool is_known_after_restart(const struct oracle_file *file)
 {
     if (is_abandoned(file))
         return true;
     if (file->is_superseded)
         return false;
-    return file->hold == HELD ? file->replaces == (file->published != 0) : file->published != 0;
+    return file->hold != HELD || file->replaces == (file->published != 0);
 }
 
 /* The ages begin again. */
@@ -415,9 +415,6 @@ static void resume_mount(void)
             file->hold = ABANDONED;
         file->is_resumed = false;
         file->began_ms = file->written_ms = mount.now_ms;
-
-        /* It does not know which files are logs. */
-        file->is_log = false;
         file->follows_removal = file->is_later;
     }
 

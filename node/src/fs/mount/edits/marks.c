@@ -1,5 +1,6 @@
 #include "fs/mount/edits/marks.h"
 
+#include "platform/process/lock.h"
 #include "platform/process/loop_borrow.h"
 #include "replica/error.h"
 #include "replica/view_refused.h"
@@ -8,6 +9,19 @@
 
 #include <assert.h>
 #include <stdlib.h>
+
+/* The outcome matters only while the file stays open, so the journal keeps it, which costs no edit. */
+void mount_marks_save_outcome(struct node_mount *mount, struct mount_inode *inode)
+{
+    const enum replica_save_outcome outcome = replica_save_outcome(&inode->save.rules);
+    assert(node_lock_is_held(&mount->inodes.lock));
+
+    if (outcome == inode->save.outcome)
+        return;
+
+    inode->save.outcome = (uint8_t)outcome;
+    mount_inodes_saved_update(&mount->inodes, inode);
+}
 
 /* The queue */
 
@@ -66,6 +80,8 @@ static bool collect_finished(struct node_mount *mount, struct mount_inode *inode
 
 bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode)
 {
+    mount_marks_save_outcome(mount, inode);
+
     const bool is_urgent = collect_finished(mount, inode);
     return is_urgent || (!inode->save.is_queued && is_view_behind(&inode->save.rules));
 }
@@ -74,6 +90,8 @@ bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode)
 static bool queue_if_due(struct node_mount *mount, struct mount_inode *inode)
 {
     struct mount_inode_save *save = &inode->save;
+    mount_marks_save_outcome(mount, inode);
+
     const bool is_urgent = collect_finished(mount, inode);
     if (!is_view_behind(&save->rules))
         return is_urgent || save->is_queued;

@@ -14,6 +14,8 @@ void mount_marks_update(struct node_mount *mount, struct mount_inode *inode, fus
 /* Lock of inodes held. The first half of that, for a caller that has the lock anyway. Returns whether the second
  * half is due, which mount_marks_update then does. */
 bool mount_marks_is_due(struct node_mount *mount, struct mount_inode *inode);
+/* Lock of inodes held. Brings the save's outcome in the mount's journal up to date. Both functions above do that too. */
+void mount_marks_save_outcome(struct node_mount *mount, struct mount_inode *inode);
 /* Lock of inodes held. A finished change has passed the file's save, or the saves of all other files. The next edit writes
  * their marks. */
 void mount_marks_pass(struct node_mount *mount, struct mount_inode *inode);

@@ -52,6 +52,7 @@ static void set_writer(struct node_mount *mount, struct mount_inode *inode, pid_
     save->handle = 0;
     save->number = ++mount->inodes.saves_begun;
     save->is_unlocked = false;
+    mount_marks_save_outcome(mount, inode);
 
     /* The next node must know which locks were held at this point (mount_saves_note_release). */
     if (mount->options.shared)
@@ -228,6 +229,8 @@ void mount_saves_restore(struct node_mount *mount, struct mount_inode *inode)
     pthread_mutex_lock(&mount->inodes.lock);
     replica_save_restore(&inode->save.rules, path, state, has_sample ? sample : NULL, times.size,
                          node_now_ms());
+    replica_save_restore_outcome(&inode->save.rules, inode->save.outcome);
+
     /* A save without a number counts as the newest, so that an unlock does not leave it out. */
     if (inode->save.number == 0)
         set_writer(mount, inode, 0 /* thread */, 0 /* open */);
@@ -303,6 +306,7 @@ void mount_saves_note_open(struct node_mount *mount, struct mount_inode *inode,
     /* A truncation may follow, for which this spares a search. */
     if (save->state != REPLICA_SAVE_HELD)
         inode->save.open = info->fh;
+    mount_marks_save_outcome(mount, inode);
     pthread_mutex_unlock(&mount->inodes.lock);
 }
 

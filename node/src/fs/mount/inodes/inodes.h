@@ -125,6 +125,7 @@ struct mount_inode_save {
     /* inodes->saves_begun when this save began, and when the file was last locked exclusively; 0: unknown */
     uint64_t number, locked_at;
     pid_t thread;      /* that has begun it; 0: unknown */
+    uint8_t outcome;   /* the enum replica_save_outcome that the journal has */
     bool is_unlocked;  /* The release of a lock has to commit it. */
     bool has_original; /* The truncation has emptied a committed version. */
     bool is_queued;    /* The view lacks its mark (marks.h). */

@@ -45,6 +45,8 @@ static uint16_t saved_flags(const struct mount_inode *inode)
                       (inode->is_misplaced ? RECORD_IS_MISPLACED : 0) |
                       (number_is_id ? RECORD_NUMBER_IS_ID : 0) |
                       (inode->is_retained ? RECORD_IS_RETAINED : 0) |
+                      (inode->save.outcome == REPLICA_SAVE_FINISHED ? RECORD_IS_FINISHED : 0) |
+                      (inode->save.outcome == REPLICA_SAVE_LOG ? RECORD_IS_LOG : 0) |
                       (inode->newest_of != NULL ? RECORD_IS_NEWEST : 0));
 }
 
@@ -140,6 +142,13 @@ void mount_inodes_saved_write_all(struct mount_inodes *inodes)
 
 /* Restoring */
 
+static enum replica_save_outcome decode_outcome(uint16_t flags)
+{
+    if (flags & RECORD_IS_LOG)
+        return REPLICA_SAVE_LOG;
+    return flags & RECORD_IS_FINISHED ? REPLICA_SAVE_FINISHED : REPLICA_SAVE_PENDING;
+}
+
 static void decode_inode(struct record_inode record, struct mount_inode *inode)
 {
     inode->found = (struct mount_found){.data_bytes = record.size,
@@ -159,6 +168,7 @@ static void decode_inode(struct record_inode record, struct mount_inode *inode)
     inode->has_switched = record.flags & RECORD_HAS_SWITCHED;
     inode->pages = record.flags & RECORD_HAS_OLD_PAGES ? PAGES_OLD : PAGES_CURRENT;
     inode->paged.evictions = UINT64_MAX;
+    inode->save.outcome = (uint8_t)decode_outcome(record.flags);
     INODE_FIELDS(RECORD_RESTORE)
 }
 

@@ -74,6 +74,8 @@ enum record_inode_flag {
     RECORD_IS_SET_ASIDE = 1024,
     RECORD_HAS_SWITCHED = 2048,
     RECORD_NUMBER_IS_ID = 4096, /* of a directory in a shared mount (replica/identity.h) */
+    RECORD_IS_FINISHED = 8192,  /* This and the next are an enum replica_save_outcome. */
+    RECORD_IS_LOG = 16384,
 };
 
 /* The fields are those of struct mount_inode. The record omits trailing zero words, so rare fields come last. */

@@ -151,6 +151,28 @@ class SharedLog(unittest.TestCase):
         script = "exec 3>log && seq 1000 >&3 && sync . && printf newer >last.pt && echo end >&3 && exec 3>&-"
         self.assertEqual(self.run_failing_job(None, script), (b"newer", b"rival\n"))
 
+    def test_jobs_that_create_the_same_directory_share_their_log(self):
+        volume, jobs_n = next(NAMES), 4
+        self.voter.cli("volume", "create", volume)
+
+        jobs = []
+        for i in range(jobs_n):
+            top = f"{self.node.directory}/job-{i}"
+            script = f"cd {top} && mkdir -p d/e && echo {i} >>d/e/r.csv && echo; read end; exit 1"
+            command = remora.REMORA, "--socket", self.node.socket, "run", "-v", f"{volume}:{top}", "--", "sh", "-c", script
+            jobs.append(self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL)))
+        for job in jobs:
+            job.stdout.readline()
+        for job in jobs:
+            job.stdin.close()
+        self.assertEqual([job.wait() for job in jobs], [1] * jobs_n)
+
+        def rows():
+            return sorted(int(row) for row in self.voter.cli("cat", volume, "/d/e/r.csv", check=None).stdout.split())
+
+        wait_for("rows are missing", lambda: len(rows()) == jobs_n or b"lost+found" in self.voter.cli("ls", volume).stdout)
+        self.assertEqual(rows(), list(range(jobs_n)))
+
     def test_binary_records_keep_all_changes_together(self):
         self.assertEqual(self.run_failing_job(b"header", r"printf '\001\002' >>log"), (b"old", b"rival\n"))
 

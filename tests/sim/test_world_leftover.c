@@ -536,6 +536,117 @@ static void an_append_that_cannot_merge_is_set_aside_alone(void **state)
     end();
 }
 
+/* Directories that two writers create */
+
+static int write_directory(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    const struct replica_op *op = context;
+    return replica_view_write(view, op->path, &op->entry, log);
+}
+
+static void make_directory(size_t node, const char *path, uint32_t mode)
+{
+    struct replica_op op = {.path = PATH(path), .entry = {.kind = REPLICA_KIND_DIRECTORY, .mode = mode}};
+    assert_int_equal(world_edit(three.world, node, &three.views[node], write_directory, &op), 0);
+}
+
+static int note_new_rows(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    (void)context;
+    return replica_view_intent_note_append(view, PATH("d/rows"), true /* is_created */, log);
+}
+
+static void leave_rows(const char *text)
+{
+    make_directory(GONE, "d", 0755);
+    leave("d/rows", text);
+    assert_int_equal(world_edit(three.world, GONE, &three.views[GONE], note_new_rows, NULL), 0);
+}
+
+static void appends_merge_in_a_directory_that_both_have_created(void **state)
+{
+    (void)state;
+    begin(false);
+    leave_rows("ours\n");
+    make_directory(NEXT, "d", 0755);
+    test_publish(&three, NEXT, "d/rows", "theirs\n");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 0);
+    test_see(&three, NEXT, "d/rows", "theirs\nours\n");
+    end();
+}
+
+static void a_directory_is_shared_after_each_lost_race(void **state)
+{
+    (void)state;
+    begin(false);
+    make_directory(GONE, "d", 0755);
+    leave("d/ours", "result");
+
+    struct world_call *commit = start_held_commit();
+    for (size_t i = 1; i <= 3 /* races */; i++) {
+        make_directory(NEXT, "d", 0755);
+        test_publish(&three, NEXT, "d/theirs", repeat(i, ""));
+        release_attempt();
+    }
+    finish_held_commit(commit);
+
+    assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 0);
+    test_see(&three, NEXT, "d/ours", "result");
+    end();
+}
+
+static void a_log_in_such_a_directory_is_set_aside_alone(void **state)
+{
+    (void)state;
+    begin(false);
+    leave_rows("ours\n");
+    leave("run/model", "last");
+    make_directory(NEXT, "d", 0755);
+    test_publish(&three, NEXT, "d/rows/first", "in a directory");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    test_see(&three, NEXT, "run/model", "last");
+    see_aside("d/rows", "ours\n");
+    end();
+}
+
+static void leftovers_do_not_change_the_permissions_of_a_new_directory(void **state)
+{
+    (void)state;
+    begin(false);
+    leave_rows("ours\n");
+    make_directory(NEXT, "d", 0700);
+    test_publish(&three, NEXT, "d/secret", "theirs");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    see_aside("d/rows", "ours\n");
+    end();
+}
+
+static void a_renamed_checkpoint_is_not_mixed_with_that_of_a_successor(void **state)
+{
+    (void)state;
+    begin(false);
+    make_directory(GONE, "tmp", 0755);
+    leave("tmp/shard-1", "ours");
+    assert_int_equal(world_call_wait(three.world, world_edit_rename_start(three.world, GONE,
+                                                                          &three.views[GONE], "tmp", "d")),
+                     0);
+    make_directory(NEXT, "d", 0755);
+    test_publish(&three, NEXT, "d/shard-0", "theirs");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    see_aside("d/shard-1", "ours");
+    assert_false(exists("d/shard-1"));
+    end();
+}
+
 /* Names that another writer has removed */
 
 static void remove_and_commit(size_t node, const char *path)
@@ -778,6 +889,11 @@ int main(void)
         cmocka_unit_test(commits_to_other_paths_do_not_prolong_a_real_conflict),
         cmocka_unit_test(an_append_merges_although_another_log_is_set_aside),
         cmocka_unit_test(an_append_that_cannot_merge_is_set_aside_alone),
+        cmocka_unit_test(appends_merge_in_a_directory_that_both_have_created),
+        cmocka_unit_test(a_directory_is_shared_after_each_lost_race),
+        cmocka_unit_test(a_log_in_such_a_directory_is_set_aside_alone),
+        cmocka_unit_test(leftovers_do_not_change_the_permissions_of_a_new_directory),
+        cmocka_unit_test(a_renamed_checkpoint_is_not_mixed_with_that_of_a_successor),
         cmocka_unit_test(leftovers_do_not_revive_a_renamed_directory),
         cmocka_unit_test(a_removal_spares_a_newer_version),
         cmocka_unit_test(an_explicit_commit_wins),

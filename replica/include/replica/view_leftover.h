@@ -37,7 +37,7 @@ struct replica_view_leftover {
  * its last commit follows. That has no effect if the view is shared. */
 void replica_view_leftover_mark(struct replica_view *view, bool has_last_commit);
 /* Turns on automatic commits (REPLICA_VIEW_AUTO) for a view whose writer is gone, and whose changes are independent of each
- * other. It sets no mark, so a conflict affects only its own file, and two such views can create the same directory. */
+ * other. It sets no mark, so a conflict affects only its own file. */
 void replica_view_leftover_publish(struct replica_view *view, struct replica_kv_batch *log);
 /* A new writer takes the view over. Its changes are kept apart from the leftovers, and the mark survives a restart. */
 void replica_view_leftover_inherit(struct replica_view *view, struct replica_kv_batch *log);
@@ -62,6 +62,10 @@ void replica_view_leftover_note_commit(struct replica_view *view);
 int replica_view_leftover_note_ops(struct replica_view *view, const uint8_t *ops, size_t n);
 /* The condition under which that commit revives no name that another writer has created and removed. */
 struct replica_condition replica_view_leftover_condition(const struct replica_view *view);
+/* Adds a condition for each directory of that commit's ops which another writer has created too, so that TREE accepts it. Errors:
+ * TOOBIG, MALFORMED, CORRUPT, IO, NOMEM. */
+int replica_view_leftover_share_directories(struct replica_view *view, const struct replica_buffer *ops,
+                                            struct replica_buffer *conditions);
 
 /* Whether all records that name the draft are of generations up to `high`. Errors: CORRUPT, IO, NOMEM. */
 int replica_view_leftover_has_draft(const struct replica_view *view, uint64_t draft, uint64_t high,

@@ -4,6 +4,7 @@
 #include "replica/number.h"
 #include "replica/view_shared.h"
 #include "view/view_aside.h"
+#include "view/view_leftover.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -193,6 +194,62 @@ struct replica_condition replica_view_leftover_condition(const struct replica_vi
 {
     return (struct replica_condition){.kind = REPLICA_CONDITION_UNREMOVED,
                                       .stamp.hlc = view->leftover.seen_hlc};
+}
+
+bool view_leftover_is_same_directory(const struct view_record *ours, const struct replica_version *theirs)
+{
+    if (ours->tombstone || ours->entry.kind != REPLICA_KIND_DIRECTORY || theirs->tombstone)
+        return false;
+
+    /* A rename publishes a directory as a whole. On a local disk it would fail rather than mix two checkpoints. */
+    if (ours->derived || ours->trace.from.size > 0)
+        return false;
+
+    /* Our entry replaces theirs, so it must not change their owner or permissions. */
+    struct replica_entry entry = ours->entry;
+    entry.mtime_ns = theirs->entry.mtime_ns;
+    return replica_entry_equal(&entry, &theirs->entry);
+}
+
+struct sharing {
+    struct replica_view *view;
+    struct replica_buffer *conditions;
+};
+
+/* A condition on their version takes the place of the op's base. */
+static int share_directory(void *context, const struct replica_op *op)
+{
+    const struct sharing *sharing = context;
+    struct replica_view *view = sharing->view;
+
+    if (op->tombstone || op->entry.kind != REPLICA_KIND_DIRECTORY || !replica_stamp_is_zero(&op->base))
+        return 0;
+
+    const struct replica_map map = view_volume_map(view);
+    struct replica_condition condition = {.kind = REPLICA_CONDITION_VERSION, .name = view_name_of(op->path)};
+    struct replica_version theirs = {0};
+    struct view_record ours = {0};
+
+    int rv = replica_map_get(&map, &condition.name, MAP_NOW, &theirs);
+    if (rv == 0)
+        rv = view_record_find_at(view, &condition.name, view->frozen.high, &ours);
+    if (rv == 0 && view_leftover_is_same_directory(&ours, &theirs)) {
+        condition.stamp = theirs.stamp;
+        rv = replica_condition_add(sharing->conditions, &condition);
+    }
+
+    view_record_close(&ours);
+    replica_version_close(&theirs);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int replica_view_leftover_share_directories(struct replica_view *view, const struct replica_buffer *ops,
+                                            struct replica_buffer *conditions)
+{
+    struct sharing sharing = {.view = view, .conditions = conditions};
+    assert(view->info.commit != REPLICA_COMMIT_NONE);
+
+    return replica_ops_each(ops->data, ops->size, share_directory, &sharing);
 }
 
 int replica_view_leftover_has_draft(const struct replica_view *view, uint64_t draft, uint64_t high,

@@ -7,6 +7,7 @@
 #include "replica/lines.h"
 #include "replica/mutant.h"
 #include "view/view_change.h"
+#include "view/view_leftover.h"
 #include "view/view_reconcile.h"
 
 #include <assert.h>
@@ -46,11 +47,14 @@ static int has_conflict(const struct view_change *change, bool *ret_has)
     const int rv = replica_map_get(&map, &change->name, MAP_NOW, &version);
     if (rv == 0 && !version.tombstone)
         live = version.stamp;
+
+    const bool is_new = replica_stamp_is_zero(&change->base);
+    const bool is_shared = rv == 0 && is_new && view_leftover_is_same_directory(&change->newest, &version);
     replica_version_close(&version);
 
     /* A name that was created and removed again is in no commit. */
-    const bool is_nothing = change->newest.tombstone && replica_stamp_is_zero(&change->base);
-    *ret_has = !is_nothing && replica_stamp_compare(&live, &change->base) != 0;
+    const bool is_nothing = change->newest.tombstone && is_new;
+    *ret_has = !is_nothing && !is_shared && replica_stamp_compare(&live, &change->base) != 0;
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 

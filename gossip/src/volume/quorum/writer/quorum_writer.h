@@ -420,8 +420,8 @@ int quorum_writer_leftover_drop_draft(struct commit *commit, struct replica_view
 bool quorum_writer_leftover_is_incomplete(const struct commit *commit, const struct replica_view *view);
 /* The op list has grown from that offset on. Errors: CORRUPT, IO, NOMEM. */
 int quorum_writer_leftover_note_ops(const struct commit *commit, struct replica_view *view, size_t offset);
-/* The op list and the other conditions are complete. Errors: TOOBIG, NOMEM. */
-int quorum_writer_leftover_add_condition(struct commit *commit, const struct replica_view *view);
+/* The op list and the other conditions are complete. Errors: TOOBIG, CORRUPT, IO, NOMEM. */
+int quorum_writer_leftover_add_condition(struct commit *commit, struct replica_view *view);
 /* Whether a commit that fails with that code has to set its changes aside. view may be NULL. */
 bool quorum_writer_leftover_has_lost(const struct commit *commit, const struct replica_view *view, int code);
 /* Does so, after the thaw. Errors: CORRUPT, IO, NOMEM. */

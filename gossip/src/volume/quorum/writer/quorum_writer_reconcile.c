@@ -266,7 +266,7 @@ static int count_condition(void *context, const struct replica_condition *condit
     return 0;
 }
 
-/* Whether the commit was refused for a version that its reconciliation lacked. Commits to other paths do not count, or a real
+/* Whether the commit was refused for a version that its reconciliation lacked, and that it may merge with. Commits to other paths do not count, or a real
  * conflict would be repeated for as long as the volume is busy. */
 static bool has_lost_race(const struct gossip_quorum *quorum, const struct commit *commit)
 {
@@ -280,13 +280,16 @@ static bool has_lost_race(const struct gossip_quorum *quorum, const struct commi
 
     /* A refusal does not name a file with hard links. */
     if (name.path.size == 0)
-        return true;
+        return result_of(commit)->needs_conditions;
 
     const int rv = replica_map_get(replica_volume_map(attached->volume), &name,
                                    replica_volume_state(attached->volume)->applied_seq, &version);
     const bool is_new = rv == 0 && version.apply_seq > commit->reconcile.seen_seq;
+    const bool is_directory = rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY;
     replica_version_close(&version);
-    return is_new;
+
+    /* Even a commit of plain saves can share a new directory. */
+    return is_new && (result_of(commit)->needs_conditions || is_directory);
 }
 
 bool quorum_writer_reconcile_may_repeat(const struct gossip_quorum *quorum, const struct commit *commit)
@@ -300,7 +303,7 @@ bool quorum_writer_reconcile_may_repeat(const struct gossip_quorum *quorum, cons
 
     /* The replica has the rival now, and the next attempt may merge with it. Files are set aside only for a known rival. */
     if (reconcile->policy == REPLICA_RECONCILE_MERGE)
-        return result_of(commit)->needs_conditions && has_lost_race(quorum, commit);
+        return has_lost_race(quorum, commit);
 
     /* A caller has to hear of the failure of its own conditions. */
     if (reconcile->has_conditions)

@@ -177,6 +177,21 @@ class RefusedSaves(remora.AloneTest):
                     self.assertEqual(UNDONE in self.node.cli("umount", self.top).stderr, not restarts)
                 self.assertEqual(self.files(), ["ck1"])
 
+    def test_down_says_what_it_has_undone(self) -> None:
+        for refused, quota in ("the name", SIZE), ("a write", 3 * MIB):
+            with self.subTest(refused):
+                self.create()
+                self.node.cli("volume", "set", self.volume, "--quota", str(quota))
+                with self.mount():
+                    self.shell("cp ../new ck2; rm ck1")
+                    warnings = self.node.cli("down").stderr
+                    self.node.start()
+                    wait_for("the volume is served", lambda: self.node.cli("ls", self.volume, check=None).returncode == 0)
+
+                    self.assertIn(REASON, warnings)
+                    self.assertIn(UNDONE, warnings)
+                self.assertEqual(self.files(), ["ck1"])
+
     def test_the_advice_for_waiting_removals_works(self) -> None:
         self.create()
         self.node.cli("volume", "set", self.volume, "--quota", str(SIZE))

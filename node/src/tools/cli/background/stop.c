@@ -6,6 +6,7 @@
 #include "tools/cli/background/left.h"
 #include "tools/cli/background/process.h"
 #include "tools/cli/background/stranded.h"
+#include "tools/cli/killed.h"
 #include "tools/cli/mount/users.h"
 
 #include <assert.h>
@@ -111,15 +112,41 @@ static bool commits_by_itself(const struct cli_value *view)
 /* An automatic commit keeps leftovers from overwriting newer files. */
 static int commit_view(struct stop *stop, const struct cli_value *view)
 {
-    if (count_changes(view) == 0 || !commits_by_itself(view))
-        return 0;
-
     const int error = cli_call_try(stop->cli, "view.commit",
                                    FIELDS(cli_value_pick(view, "view"), field_bool("automatic", true)), NULL);
     if (error == 0)
         return 0;
     return cli_fail(cli_exit_of(error), "the changes to %s could not be committed: %s",
                     cli_value_text(view, "volume"), remora_error(stop->cli->remora));
+}
+
+/* As at the end of a mount, that commit sets abandoned files aside, and undoes the removals that wait for a refused save. */
+static int commit_and_tell(struct stop *stop, const struct cli_value *view)
+{
+    if (count_changes(view) == 0 || !commits_by_itself(view))
+        return 0;
+
+    const struct cli_value *mount = find_mount_of(stop, view);
+    const char *place = mount != NULL ? cli_value_text(mount, "path") : cli_value_text(view, "volume");
+    const struct replica_id id = cli_value_id(view, "view");
+    struct remora_view handle = {0};
+    memcpy(handle.id, id.bytes, sizeof handle.id);
+
+    struct replica_path_set abandoned = {0}, refused = {0}, waiting = {0};
+    cli_killed_list(stop->cli, &handle, CLI_KILLED_ABANDONED, &abandoned);
+    cli_killed_list(stop->cli, &handle, CLI_KILLED_REFUSED, &refused);
+    cli_killed_list(stop->cli, &handle, CLI_KILLED_WAITING, &waiting);
+
+    const int code = commit_view(stop, view);
+    if (code == 0)
+        cli_killed_tell_omitted(place, &abandoned, &refused);
+    cli_killed_tell_undone(stop->cli, &handle, place,
+                           &waiting); /* A commit that fails has undone them too. */
+
+    replica_path_set_close(&abandoned);
+    replica_path_set_close(&refused);
+    replica_path_set_close(&waiting);
+    return code;
 }
 
 /* Only the user can decide that the changes of a manual mount or of a failed run are fit to publish. */
@@ -165,7 +192,7 @@ static int check_and_commit(struct stop *stop, const char *socket)
     if (code != 0)
         return code;
 
-    code = visit_views(stop, commit_view);
+    code = visit_views(stop, commit_and_tell);
     if (code != 0)
         return code;
 

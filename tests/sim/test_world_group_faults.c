@@ -2,6 +2,7 @@
 /* Labels: slow */
 #include "group_support.h"
 
+#include "sim/purge.h"
 #include "trials.h"
 
 #define A JOB_MEMBER
@@ -453,26 +454,62 @@ static void forget_soon(void *context, size_t node, struct gossip_peer_options *
     options->control.changes = 0;
 }
 
-/* The member returns when the volume has forgotten the commit's id. It cannot be told the outcome, so it keeps its changes. */
-static void the_commit_id_is_forgotten(void **state)
+/* Member B is down from before the group's commit until the volume has forgotten its id. */
+static void begin_forgotten(struct test_job *job)
 {
     struct world_options options;
-    struct test_job job;
-    (void)state;
     test_job_options(&options, 1);
     options.configure = forget_soon;
-    test_job_begin_with(&job, &options);
-    test_job_start(&job);
-    (void)test_job_await_phase(&job, GROUP_PHASE_MERGING);
-    world_node_crash(job.world, B, true);
+    test_job_begin_with(job, &options);
+    test_job_start(job);
+    (void)test_job_await_phase(job, GROUP_PHASE_MERGING);
+    world_node_crash(job->world, B, true);
     for (int i = 0; i < 40; i++) {
-        test_publish(&job.three, JOB_VOTER, "log", "goes on");
-        world_run_for(job.world, TEST_SHORT_MS);
+        test_publish(&job->three, JOB_VOTER, "log", "goes on");
+        world_run_for(job->world, TEST_SHORT_MS);
     }
+}
+
+/* The member cannot be told the outcome, so it keeps its changes. */
+static void the_commit_id_is_forgotten(void **state)
+{
+    struct test_job job;
+    (void)state;
+    begin_forgotten(&job);
     test_converge(job.world, 120000);
     assert_true(replica_view_info(world_view_find(job.world, B, &job.three.views[B]))->dirty > 0);
     assert_true(test_job_is_published(&job));
     test_job_end(&job);
+}
+
+/* The member's shard is removed, so no record has a digest of its data. It is purged before or after the member returns. */
+static void a_purge_erases_a_forgotten_part(void **state)
+{
+    (void)state;
+    for (int has_returned = 0; has_returned <= 1; has_returned++) {
+        struct replica_buffer read = {0};
+        struct test_job job;
+        begin_forgotten(&job);
+        const struct replica_id *view = &job.three.views[JOB_VOTER];
+        assert_int_equal(world_view_reload(job.world, JOB_VOTER, view), 0);
+        assert_int_equal(world_edit_remove(job.world, JOB_VOTER, view, "ckpt/1"), 0);
+        for (int i = 0; i < 10; i++) {
+            test_publish(&job.three, JOB_VOTER, "log", "goes on");
+            assert_int_equal(world_view_reload(job.world, JOB_VOTER, view), 0);
+            world_run_for(job.world, TEST_SHORT_MS);
+        }
+
+        if (has_returned)
+            test_converge(job.world, 120000);
+        assert_int_equal(world_call_wait(job.world, world_purge_start(job.world, JOB_VOTER, view, "ckpt/1")),
+                         0);
+        test_converge(job.world, 120000);
+        world_run_for(job.world, 15000);
+
+        assert_int_equal(world_view_read(job.world, B, &job.three.views[B], "ckpt/1", &read),
+                         REPLICA_E_NOTFOUND);
+        test_job_end(&job);
+    }
 }
 
 int main(void)
@@ -496,6 +533,7 @@ int main(void)
         cmocka_unit_test(the_control_log_has_no_quorum),
         cmocka_unit_test(the_verdict_is_forgotten),
         cmocka_unit_test(the_commit_id_is_forgotten),
+        cmocka_unit_test(a_purge_erases_a_forgotten_part),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,6 +5,7 @@
 
 #include "replica/merkle.h"
 #include "sim/purge.h"
+#include "sim/shared.h"
 
 #define VOTERS 3
 #define WRITER 3 /* the two caches */
@@ -243,7 +244,23 @@ static int drop_outcomes(void *context, size_t from, size_t to, enum gossip_modu
                : PASS;
 }
 
-/* The writer dies before it hears that its commit has succeeded, and the voters then forget the id. Returns its view. */
+/* The writer dies before it hears that its commit of "old" has succeeded, and the voters then forget the id. */
+static void crash_and_be_forgotten(struct test_three *three)
+{
+    world_run_for(three->world, 400);
+    world_node_crash(three->world, WRITER, false);
+    world_network_set_filter(three->world, NULL, NULL);
+    test_see(three, 0, "old", "kept");
+    assert_int_equal(world_edit_remove(three->world, 0, &three->views[0], "old"), 0);
+    for (unsigned round = 0; round < 4; round++) {
+        test_publish(three, 0, "file", round % 2 == 0 ? "even" : "odd");
+        for (size_t node = 0; node < VOTERS; node++)
+            assert_int_equal(world_view_reload(three->world, node, &three->views[node]), 0);
+        world_run_for(three->world, 5 * TEST_SHORT_MS);
+    }
+}
+
+/* Returns the writer's view. */
 static struct replica_id commit_and_be_forgotten(struct test_three *three)
 {
     struct gossip_peer_request open = {
@@ -258,17 +275,7 @@ static struct replica_id commit_and_be_forgotten(struct test_three *three)
     test_put_text(three->world, WRITER, &view, "old", "kept");
     world_network_set_filter(three->world, drop_outcomes, NULL);
     (void)world_view_commit_start(three->world, WRITER, &view);
-    world_run_for(three->world, 400);
-    world_node_crash(three->world, WRITER, false);
-    world_network_set_filter(three->world, NULL, NULL);
-    test_see(three, 0, "old", "kept");
-    assert_int_equal(world_edit_remove(three->world, 0, &three->views[0], "old"), 0);
-    for (unsigned round = 0; round < 4; round++) {
-        test_publish(three, 0, "file", round % 2 == 0 ? "even" : "odd");
-        for (size_t node = 0; node < VOTERS; node++)
-            assert_int_equal(world_view_reload(three->world, node, &three->views[node]), 0);
-        world_run_for(three->world, 5 * TEST_SHORT_MS);
-    }
+    crash_and_be_forgotten(three);
     return view;
 }
 
@@ -353,6 +360,89 @@ static void a_purge_erases_a_forgotten_commit_but_no_later_file(void **state)
 
     expect_purged(&three, view);
     test_see(&three, 0, "new", "later");
+    end(&three);
+}
+
+/* The writer changes the file after the thaw, and then perhaps renames it. It may still have the purged bytes. */
+static void a_purge_erases_later_changes_of_a_forgotten_commit(void **state)
+{
+    (void)state;
+    for (int is_renamed = 0; is_renamed <= 1; is_renamed++) {
+        struct replica_buffer read = {0};
+        struct test_three three;
+        begin(&three, shorten_lease_and_history);
+        const struct replica_id view = commit_and_be_forgotten(&three);
+
+        world_node_boot(three.world, WRITER);
+        test_converge(three.world, MINUTE_MS);
+        test_put_text(three.world, WRITER, &view, "old", "kept, and more");
+        if (is_renamed)
+            assert_int_equal(world_call_wait(three.world, world_edit_rename_start(three.world, WRITER, &view,
+                                                                                  "old", "moved")),
+                             0);
+        purge(&three, "old");
+
+        assert_int_equal(world_view_read(three.world, WRITER, &view, "moved", &read), REPLICA_E_NOTFOUND);
+        assert_int_equal(world_view_read(three.world, WRITER, &view, "old", &read), REPLICA_E_NOTFOUND);
+        end(&three);
+    }
+}
+
+/* A file that takes the place of a removed one has nothing of the forgotten commit. */
+static void a_purge_spares_a_new_file_at_the_path_of_a_forgotten_commit(void **state)
+{
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    const struct replica_id view = commit_and_be_forgotten(&three);
+
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    assert_int_equal(world_edit_remove(three.world, WRITER, &view, "old"), 0);
+    test_put_text(three.world, WRITER, &view, "old", "another");
+    purge(&three, "old");
+
+    test_expect_text(three.world, WRITER, &view, "old", "another");
+    end(&three);
+}
+
+static void write_shared(struct test_three *three, const struct replica_id *view, const char *path)
+{
+    struct world_call *call = world_shared_write_start(three->world, WRITER, view, path, "kept", 4, NULL);
+    assert_int_equal(world_call_wait(three->world, call), 0);
+}
+
+static int publish_shared(struct test_three *three, const struct replica_id *view, const char *path)
+{
+    return world_call_wait(three->world, world_shared_publish_start(three->world, WRITER, view, path, false));
+}
+
+/* The commit of another file moves the thawed one into a later generation. */
+static void a_purge_erases_a_forgotten_commit_of_a_shared_view(void **state)
+{
+    struct replica_buffer read = {0};
+    struct test_three three;
+    (void)state;
+    begin(&three, shorten_lease_and_history);
+    struct world_call *open = world_shared_open_start(three.world, WRITER, &three.volume);
+    assert_int_equal(world_call_wait(three.world, open), 0);
+    const struct replica_id view = world_view_opened(open);
+
+    write_shared(&three, &view, "old");
+    world_network_set_filter(three.world, drop_outcomes, NULL);
+    (void)world_shared_publish_start(three.world, WRITER, &view, "old", false);
+    crash_and_be_forgotten(&three);
+
+    world_node_boot(three.world, WRITER);
+    test_converge(three.world, MINUTE_MS);
+    write_shared(&three, &view, "other");
+    if (publish_shared(&three, &view, "other") != 0) /* The first call reports the forgotten commit. */
+        assert_int_equal(publish_shared(&three, &view, "other"), 0);
+    test_expect_text(three.world, WRITER, &view, "old", "kept");
+    purge(&three, "old");
+
+    assert_int_equal(world_view_read(three.world, WRITER, &view, "old", &read), REPLICA_E_NOTFOUND);
+    test_see(&three, 0, "other", "kept");
     end(&three);
 }
 
@@ -477,6 +567,9 @@ int main(void)
         cmocka_unit_test(a_forgotten_commit_is_not_published_again),
         cmocka_unit_test(a_purge_erases_a_forgotten_commit_when_its_writer_returns),
         cmocka_unit_test(a_purge_erases_a_forgotten_commit_but_no_later_file),
+        cmocka_unit_test(a_purge_erases_later_changes_of_a_forgotten_commit),
+        cmocka_unit_test(a_purge_spares_a_new_file_at_the_path_of_a_forgotten_commit),
+        cmocka_unit_test(a_purge_erases_a_forgotten_commit_of_a_shared_view),
         cmocka_unit_test(a_longer_retention_brings_no_forgotten_commit_back),
         cmocka_unit_test(new_voters_know_what_was_forgotten),
         cmocka_unit_test(a_whole_job_is_lost_with_its_gatherer),

@@ -348,10 +348,10 @@ int replica_view_commit_join(struct replica_view *view, const void *data, size_t
                              struct replica_kv_batch *log);
 /* Sets has_purged_commit durably, until the commit ends. The commit is STAMPED or JOINED. */
 void replica_view_commit_note_purge(struct replica_view *view, struct replica_kv_batch *log);
-/* The voters may have published the STAMPED commit with that hlc, and have forgotten it. Call this before the thaw, so
- * that a purge erases its files as it erases versions. */
-void replica_view_commit_note_forgotten(struct replica_view *view, uint64_t hlc,
-                                        struct replica_kv_batch *log);
+/* The voters may have published the commit in flight, and have forgotten it. hlc is that of a STAMPED commit, and 0 for a
+ * JOINED one. Call this before the thaw, so that a purge erases its files and their later changes.
+ * Errors: CORRUPT, IO, NOMEM. */
+int replica_view_commit_note_forgotten(struct replica_view *view, uint64_t hlc, struct replica_kv_batch *log);
 /* It certainly did not happen: the frozen generations are dirty again. */
 int replica_view_commit_thaw(struct replica_view *view, struct replica_kv_batch *log);
 /* Its op list is empty: it ends without a commit. */

@@ -255,7 +255,8 @@ struct replica_views {
     bool has_leftover_report, has_unfinished_report;
 };
 
-/* The committed version that a file was before it was moved. An empty path: the file was not moved, or is new. */
+/* The committed version that a file was before it was moved, or that a forgotten commit may have made of it
+ * (view_forgotten.c). An empty path: the file was not moved, or is new. */
 struct view_origin {
     struct replica_path path;
     uint64_t hlc; /* 0 with a path: the version had no stamp yet */

@@ -108,6 +108,19 @@ static bool may_be_purged_version(const struct overlay_scan *scan, const struct 
     return purge_digest_matches(&scan->pass->digests, &item->name, &scan->record.entry, hlc);
 }
 
+/* A group may have published the file before the purge. Its member learns the stamp only with the outcome, which the voters
+ * may have forgotten. */
+static bool is_purged_part(const struct overlay_scan *scan, const struct purge_item *item)
+{
+    if (scan->view->info.commit != REPLICA_COMMIT_JOINED || !view_record_is_frozen(scan->view, item->number))
+        return false;
+    if (scan->record.tombstone || scan->record.entry.kind != REPLICA_KIND_FILE)
+        return false;
+
+    const struct purge_digest digest = purge_digest_match_name(&scan->pass->digests, &item->name);
+    return was_unknown(scan, &digest);
+}
+
 static int discard_record(void *context, const struct purge_item *item)
 {
     struct overlay_scan *scan = context;
@@ -126,7 +139,8 @@ static int discard_record(void *context, const struct purge_item *item)
     const bool is_edit =
         replaces && scan->record.entry.kind == REPLICA_KIND_FILE; /* It still has most of its base. */
     const bool may_be_version = may_be_purged_version(scan, item);
-    if (!is_edit && !may_be_version && !copies_purged_file(scan) && !moves_purged_file(scan))
+    if (!is_edit && !may_be_version && !copies_purged_file(scan) && !moves_purged_file(scan) &&
+        !is_purged_part(scan, item))
         return 0;
     erase_record(scan, item);
     /* Such a commit keeps its proposal. If it fails, the thaw finds the change discarded. */

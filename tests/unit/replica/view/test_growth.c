@@ -726,6 +726,18 @@ static void delete_tag(struct scene *scene)
     edit_tag(scene, "best", REPLICA_TAG_DELETE);
 }
 
+static void thaw_forgotten_commit(struct scene *scene)
+{
+    struct fixture *fixture = scene->fixture;
+
+    put_data(scene, "top/forgotten", 0);
+    assert_int_equal(freeze(fixture, scene->view), 0);
+    assert_int_equal(done(fixture, replica_view_commit_join(scene->view, "attempt", 7, &fixture->log)), 0);
+    assert_int_equal(
+        done(fixture, replica_view_commit_note_forgotten(scene->view, 0 /* hlc */, &fixture->log)), 0);
+    assert_int_equal(done(fixture, replica_view_commit_thaw(scene->view, &fixture->log)), 0);
+}
+
 static void commit_n_times(struct scene *scene)
 {
     for (unsigned i = 0; i < scene->n; i++) {
@@ -793,6 +805,7 @@ static const struct row OPERATIONS[] = {
     ROW(create_and_remove_n_files),
     ROW(find_replaced),
     ROW(compare_with_first_commit),
+    ROW(thaw_forgotten_commit),
     ROW(commit_changes),
     ROW(read_history),
     ROW(walk_contents),

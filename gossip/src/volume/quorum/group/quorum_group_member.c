@@ -193,6 +193,15 @@ static int give_up(struct gossip_quorum *quorum, struct group_view *member, int 
         end_round(quorum, member, code, reason, update);
         return 0;
     }
+
+    /* The voters can no longer tell whether the attempt has published this part. */
+    if (code == REPLICA_E_INDETERMINATE && member->standing == GROUP_READY && has_changes(quorum, member)) {
+        struct replica_view *view = replica_view_find(quorum->views, &member->view);
+        const int rv = replica_view_commit_note_forgotten(view, 0 /* hlc */, &update->log);
+        if (rv != 0)
+            return rv;
+    }
+
     member->failure.code = code;
     snprintf(member->failure.reason, sizeof member->failure.reason, "%s", reason);
     return quorum_writer_withdraw(quorum, member->part, update);

@@ -236,8 +236,11 @@ static int end_forgotten(struct gossip_quorum *quorum, struct commit *commit, st
         quorum_answer_code(update, token, REPLICA_E_INDETERMINATE, GOSSIP_COMMIT_IN_DOUBT, true);
     }
     quorum_writer_answer_code(commit, REPLICA_E_INDETERMINATE, GOSSIP_COMMIT_IN_DOUBT, true, update);
-    if (view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_STAMPED)
-        replica_view_commit_note_forgotten(view, commit->stamp.hlc, &update->log);
+    if (view != NULL && replica_view_info(view)->commit == REPLICA_COMMIT_STAMPED) {
+        const int rv = replica_view_commit_note_forgotten(view, commit->stamp.hlc, &update->log);
+        if (rv != 0)
+            return rv;
+    }
     if (view != NULL && !is_told)
         replica_view_doubt(view, true, &update->log);
     if (view != NULL && (replica_view_info(view)->options.flags & REPLICA_VIEW_AUTO) != 0)

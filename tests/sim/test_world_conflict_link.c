@@ -247,6 +247,56 @@ static void a_write_outlives_the_name_at_which_it_has_begun_again(void **state)
     end();
 }
 
+static void a_new_file_at_the_removed_name_hides_no_stranded_write(void **state)
+{
+    (void)state;
+    begin_linked("head\n");
+    remove_elsewhere("run/log");
+    take_steps("w", append_own_line);
+    test_publish(&three, OTHER, "run/log", "new\n");
+
+    take_steps("u", NULL);
+    see("run/log", "new\n");
+    see_copy("", "head\nb\n", true);
+    end();
+}
+
+/* Here the remover's commit finds the write. */
+static void a_write_outlives_earlier_removals_that_are_committed_one_by_one(void **state)
+{
+    (void)state;
+    begin_linked("head\n");
+    remove_elsewhere("run/log");
+    edit(OTHER, remove_path, (struct change){.path = "link"});
+    take_steps("w", append_own_line);
+    commit(OTHER);
+
+    const struct copies copies = copies_of(OTHER);
+    assert_int_equal(copies.n, 1);
+    see(copies.last, "head\nb\n");
+    end();
+}
+
+static int remove_whole(void *context, struct replica_view *view, struct replica_kv_batch *log)
+{
+    return replica_view_remove_whole(view, PATH(((struct change *)context)->path), log);
+}
+
+/* A graft removes the last name without ending its object. */
+static void a_name_that_the_view_has_seen_go_strands_no_write(void **state)
+{
+    (void)state;
+    for (int reloads = 0; reloads < 2; reloads++) {
+        begin_linked("head\n");
+        take_steps(reloads ? "ucwcr" : "ucw", append_own_line);
+
+        edit(STALE, remove_whole, (struct change){.path = "run"});
+        commit(STALE);
+        assert_int_equal(copies_of(STALE).n, 0);
+        end();
+    }
+}
+
 #define OWNER 1000
 
 static int set_owner(void *context, struct replica_view *view, struct replica_kv_batch *log)
@@ -430,6 +480,9 @@ int main(void)
         cmocka_unit_test(a_linked_log_that_was_written_and_removed_begins_again),
         cmocka_unit_test(a_write_outlives_the_only_name_that_it_has_reached),
         cmocka_unit_test(a_write_outlives_the_name_at_which_it_has_begun_again),
+        cmocka_unit_test(a_new_file_at_the_removed_name_hides_no_stranded_write),
+        cmocka_unit_test(a_write_outlives_earlier_removals_that_are_committed_one_by_one),
+        cmocka_unit_test(a_name_that_the_view_has_seen_go_strands_no_write),
         cmocka_unit_test(the_copy_of_a_linked_file_is_in_a_directory_of_its_owner),
         cmocka_unit_test(two_writers_remove_a_file_that_neither_has_written_since),
         cmocka_unit_test(the_volume_keeps_each_write_that_the_view_still_shows),

@@ -467,6 +467,10 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
         replica_view_leftover_save(view, log);
         view_void_begin_search(view);
     }
+    if (view->info.dirty == 0 && view->info.commit == REPLICA_COMMIT_NONE)
+        view->dirty_snapshot = 0;
+    else if (view->dirty_snapshot == 0)
+        view->dirty_snapshot = view->info.options.snapshot;
     view->info.options.snapshot = snapshot;
     view->info.options.vector = *vector;
     view_lookup_forget_all(view);

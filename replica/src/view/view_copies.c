@@ -89,16 +89,16 @@ static int name_copy(const struct replica_view *view, const char *directory, str
 /* Making copies */
 
 /* The file's own directories may have kept other users out, so each owner gets a private directory. */
-static struct replica_view_aside_name name_directory(const struct replica_view *view, uint32_t uid)
+static struct replica_view_aside_name name_directory(const struct replica_view *view, uint64_t owner)
 {
     struct replica_id salt = view->info.options.id;
 
-    replica_u64_encode(replica_u64_decode(salt.bytes) ^ ((uint64_t)uid + 1), salt.bytes);
+    replica_u64_encode(replica_u64_decode(salt.bytes) ^ (owner + 1), salt.bytes);
     return replica_view_aside_name(&salt, view->frozen.time_ms);
 }
 
-/* A hard link has no owner of its own. */
-static int find_owner(struct replica_view *view, const struct replica_entry *entry,
+/* A hard link has no owner of its own. Its object is in the view, unless the view has removed it. */
+static int find_owner(struct replica_reconciliation *reconciliation, const struct replica_entry *entry,
                       struct view_copy_place *place)
 {
     const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = entry->object};
@@ -107,14 +107,37 @@ static int find_owner(struct replica_view *view, const struct replica_entry *ent
     int rv = 0;
 
     if (entry->kind == REPLICA_KIND_LINK) {
-        rv = view_record_merged(view, &name, &object, &is_overlaid);
+        rv = view_record_merged(reconciliation->step->view, &name, &object, &is_overlaid);
+        if (rv == REPLICA_E_NOTFOUND)
+            rv = view_sides_read_theirs(reconciliation, &name, &object);
         entry = &object.entry;
     }
     place->uid = entry->uid;
     place->gid = entry->gid;
 
     replica_version_close(&object);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv; /* A removed object keeps its entry. */
+    return rv;
+}
+
+static struct map_key key_of(const struct replica_view *view, struct replica_path path, bool is_in_place)
+{
+    struct map_key key;
+
+    start_key(view, &key);
+    map_key_append(&key, &(uint8_t){!is_in_place}, 1);
+    map_key_append(&key, path.text, path.size);
+    return key;
+}
+
+static void remember(struct replica_reconciliation *reconciliation, const struct map_key *key,
+                     const struct view_copy_place *place)
+{
+    struct replica_view *view = reconciliation->step->view;
+    struct copy_record record = {
+        .directory = place->directory, .commit = view->frozen.commit, .generation = view->frozen.high};
+
+    REPLICA_RECORD_PUT(reconciliation->step->log, key->bytes, key->size, code_copy, &record);
+    view->has_copies = true;
 }
 
 int view_copies_choose(struct replica_reconciliation *reconciliation, const struct replica_op *file,
@@ -123,43 +146,36 @@ int view_copies_choose(struct replica_reconciliation *reconciliation, const stru
     struct replica_view *view = reconciliation->step->view;
     char text[REPLICA_PATH_MAX + 1];
     struct replica_buffer value = {0};
-    struct copy_record record = {.generation = 0};
+    struct copy_record earlier = {.generation = 0};
     struct view_copy_place place = {0};
     struct replica_path path;
-    struct map_key key;
 
     int rv = name_file(view, file, text, &path);
     if (rv == 0)
-        rv = find_owner(view, &file->entry, &place);
+        rv = find_owner(reconciliation, &file->entry, &place);
     if (rv != 0)
         return rv;
 
-    start_key(view, &key);
-    map_key_append(&key, &(uint8_t){!is_in_place}, 1);
-    map_key_append(&key, path.text, path.size);
+    const struct map_key key = key_of(view, path, is_in_place);
     rv = replica_kv_get(view->views->log, key.bytes, key.size, &value);
     if (rv == 0)
-        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_copy, &record);
+        rv = REPLICA_RECORD_DECODE(value.data, value.size, code_copy, &earlier);
     replica_buffer_close(&value);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
 
     /* After a reload, the file no longer continues its former copy, which has to stay. */
-    if (record.generation <= view->generations.floor)
-        record.directory = name_directory(view, place.uid);
-    record.commit = view->frozen.commit;
-    record.generation = view->frozen.high;
-    REPLICA_RECORD_PUT(reconciliation->step->log, key.bytes, key.size, code_copy, &record);
+    place.directory = earlier.directory;
+    if (earlier.generation <= view->generations.floor)
+        place.directory = name_directory(view, place.uid);
 
-    view->has_copies = true;
-    place.directory = record.directory;
+    remember(reconciliation, &key, &place);
     *ret_place = place;
     return 0;
 }
 
 /* The op builds on whatever the volume has at its path. A directory that exists, or a file that does not, needs none. */
-static int add_op(struct replica_reconciliation *reconciliation, const struct view_copy_place *place,
-                  struct replica_op op)
+static int add_op(struct replica_reconciliation *reconciliation, struct replica_op op)
 {
     const struct replica_target_name name = view_name_of(op.path);
     struct replica_version there = {0};
@@ -167,10 +183,9 @@ static int add_op(struct replica_reconciliation *reconciliation, const struct vi
     const int rv = view_sides_read_theirs(reconciliation, &name, &there);
     op.base = there.tombstone ? (struct replica_stamp){0} : there.stamp;
 
-    const bool are_directories =
-        op.entry.kind == REPLICA_KIND_DIRECTORY && there.entry.kind == REPLICA_KIND_DIRECTORY;
-    const bool is_needless =
-        op.tombstone ? there.tombstone : !there.tombstone && (are_directories || place->keeps_earlier);
+    const bool is_needless = op.tombstone ? there.tombstone
+                                          : !there.tombstone && op.entry.kind == REPLICA_KIND_DIRECTORY &&
+                                                there.entry.kind == REPLICA_KIND_DIRECTORY;
     if (rv == 0 && !is_needless)
         replica_op_pack(&reconciliation->copies, &op);
 
@@ -201,12 +216,29 @@ int view_copies_add(struct replica_reconciliation *reconciliation, const struct 
         parent.path = (struct replica_path){text, end};
         parent.entry.mode = end == top_size ? 0700 : 0755;
         if (text[end] == '/')
-            rv = add_op(reconciliation, place, parent);
+            rv = add_op(reconciliation, parent);
     }
 
     if (!op->tombstone && op->entry.kind == REPLICA_KIND_FILE)
         reconciliation->byte_count += op->entry.size;
-    return rv != 0 ? rv : add_op(reconciliation, place, copy);
+    return rv != 0 ? rv : add_op(reconciliation, copy);
+}
+
+int view_copies_link(struct replica_reconciliation *reconciliation, struct replica_path path,
+                     const struct replica_id *object)
+{
+    const struct replica_view *view = reconciliation->step->view;
+    const struct replica_op link = {.path = path, .entry = {.kind = REPLICA_KIND_LINK, .object = *object}};
+    const struct map_key key = key_of(view, path, true /* in place */);
+    struct view_copy_place place = {.directory =
+                                        name_directory(view, replica_table_hash(0, object, sizeof *object))};
+
+    const int rv = find_owner(reconciliation, &link.entry, &place);
+    if (rv != 0)
+        return rv;
+
+    remember(reconciliation, &key, &place);
+    return view_copies_add(reconciliation, &place, &link);
 }
 
 /* Reports */

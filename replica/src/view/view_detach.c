@@ -53,16 +53,12 @@ static int resolve_save(struct replica_view *view, struct view_sides *sides)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static int has_no_name(const struct replica_reconciliation *reconciliation, const struct replica_id *object,
-                       bool *ret_has_none)
+static int has_name(const struct replica_reconciliation *reconciliation, const struct replica_id *object,
+                    bool *ret_has)
 {
-    uint32_t names_n = 0;
-
-    const int rv = map_show_count_links(replica_volume_map(reconciliation->step->volume), object,
-                                        reconciliation->apply_seq, &names_n);
-    *reconciliation->step->reads += 1 + names_n;
-    *ret_has_none = names_n == 0;
-    return rv;
+    ++*reconciliation->step->reads;
+    return map_show_has_link(replica_volume_map(reconciliation->step->volume), object,
+                             reconciliation->apply_seq, ret_has);
 }
 
 /* Makes the op that of a plain file. Errors: NOTFOUND (the commit has changed no data in the object). */
@@ -97,8 +93,8 @@ static int detach(struct replica_view *view, struct view_record *object, struct 
     return 0;
 }
 
-/* Lets the op carry what the commit has written to the object. Errors: NOTFOUND (it has written nothing). */
-static int carry_write(struct replica_view *view, struct view_sides *sides)
+/* Errors: NOTFOUND (the commit has written nothing to the object). */
+static int detach_or_mark_as_save(struct replica_view *view, struct view_sides *sides)
 {
     const struct replica_target_name name = object_of(sides);
     struct view_record object = {0};
@@ -118,39 +114,29 @@ static int carry_write(struct replica_view *view, struct view_sides *sides)
     return rv;
 }
 
-static int is_path(void *context, const struct replica_target_name *name)
+/* Whether they have removed our name from the linked file, and have left it other names. They may instead have removed a plain file
+ * there, before our view linked it. */
+static int is_name_gone_but_file_kept(const struct replica_reconciliation *reconciliation,
+                                      const struct view_sides *sides, bool *ret_is)
 {
-    const struct replica_path *path = context;
-    return replica_bytes_compare(path->text, path->size, name->path.text, name->path.size) == 0;
-}
+    const struct replica_target_name name = view_name_of_op(&sides->op);
+    struct replica_version removed = {0};
 
-/* Whether they have taken our name from the linked file, and have left it others. They may also have removed a plain file there, before our
- * view linked it. */
-static int has_lost_one_name(const struct replica_reconciliation *reconciliation,
-                             const struct view_sides *sides, bool *ret_has_lost)
-{
-    const struct replica_id *object = &sides->op.entry.object;
-    struct replica_path path = sides->op.path;
-    bool is_nameless;
-
-    *ret_has_lost = false;
-    if (!sides->theirs.tombstone)
+    *ret_is = false;
+    if (!sides->theirs.tombstone || sides->theirs.apply_seq == 0)
         return 0;
 
-    int rv = has_no_name(reconciliation, object, &is_nameless);
-    if (rv != 0 || is_nameless)
-        return rv;
-
-    rv = map_show_each_former_link(replica_volume_map(reconciliation->step->volume), object,
-                                   reconciliation->apply_seq, is_path, &path);
-    *ret_has_lost = rv > 0;
-    return rv < 0 ? rv : 0;
+    const int rv = view_sides_read_earlier(reconciliation, &name, sides->theirs.apply_seq - 1, &removed);
+    const bool was_our_link =
+        rv == 0 && view_sides_have_same_data(&sides->op.entry, view_sides_entry(&removed));
+    replica_version_close(&removed);
+    return was_our_link ? has_name(reconciliation, &sides->op.entry.object, ret_is) : rv;
 }
 
 static int resolve_link(struct replica_reconciliation *reconciliation, struct view_sides *sides)
 {
     struct replica_view *view = reconciliation->step->view;
-    bool has_lost_name;
+    bool is_file_kept;
 
     if (sides->intent.kind == ENTRY_SAVE)
         return resolve_save(view, sides);
@@ -160,11 +146,11 @@ static int resolve_link(struct replica_reconciliation *reconciliation, struct vi
         return 0;
 
     /* The op then yields. Our write reaches the file's other names, as it would through an open descriptor. */
-    int rv = has_lost_one_name(reconciliation, sides, &has_lost_name);
-    if (rv != 0 || has_lost_name)
+    int rv = is_name_gone_but_file_kept(reconciliation, sides, &is_file_kept);
+    if (rv != 0 || is_file_kept)
         return rv;
 
-    rv = carry_write(view, sides);
+    rv = detach_or_mark_as_save(view, sides);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
@@ -177,8 +163,12 @@ int view_detach_resolve(struct replica_reconciliation *reconciliation, struct vi
     if (sides->op.entry.kind == REPLICA_KIND_LINK)
         return resolve_link(reconciliation, sides);
 
+    if (sides->op.target != REPLICA_TARGET_OBJECT || !sides->theirs.tombstone)
+        return 0;
+
     /* A removed object can still have a name that its remover had not seen. */
-    if (sides->op.target == REPLICA_TARGET_OBJECT && sides->theirs.tombstone)
-        return has_no_name(reconciliation, &sides->op.object, &sides->is_nameless);
-    return 0;
+    bool is_named = true;
+    const int rv = has_name(reconciliation, &sides->op.object, &is_named);
+    sides->is_nameless = !is_named;
+    return rv;
 }

@@ -72,6 +72,12 @@ bool view_sides_is_behind(const struct replica_reconciliation *reconciliation);
 /* Reads the volume's version of a target. */
 int view_sides_read_theirs(struct replica_reconciliation *reconciliation,
                            const struct replica_target_name *name, struct replica_version *ret_version);
+/* The same as it was at an earlier place of the volume's log. */
+int view_sides_read_earlier(const struct replica_reconciliation *reconciliation,
+                            const struct replica_target_name *name, uint64_t seq,
+                            struct replica_version *ret_version);
+/* Whether the view has made that commit since its snapshot. */
+bool view_sides_is_own_commit(const struct replica_view *view, const struct replica_stamp *stamp);
 /* Completes sides that have their op and their intent. The caller closes them also after an error. */
 int view_sides_find(struct replica_reconciliation *reconciliation, struct view_sides *sides);
 void view_sides_close(struct view_sides *sides);
@@ -142,12 +148,14 @@ void view_stranded_forget(struct replica_reconciliation *reconciliation);
 /* A place in lost+found-… */
 struct view_copy_place {
     struct replica_view_aside_name directory;
-    uint32_t uid, gid;  /* of the directories */
-    bool keeps_earlier; /* An earlier copy there is not replaced. */
+    uint32_t uid, gid; /* of the directories */
 };
 /* Chooses the place for the copy of a file, and remembers it for reports. */
 int view_copies_choose(struct replica_reconciliation *reconciliation, const struct replica_op *file,
                        bool is_in_place, struct view_copy_place *ret_place);
+/* Links an object into a directory of its own, where it cannot meet the copy of another file that has had this path. */
+int view_copies_link(struct replica_reconciliation *reconciliation, struct replica_path path,
+                     const struct replica_id *object);
 /* Adds the ops that make the copy what the op would have made its target. */
 int view_copies_add(struct replica_reconciliation *reconciliation, const struct view_copy_place *place,
                     const struct replica_op *op);

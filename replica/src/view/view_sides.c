@@ -83,6 +83,14 @@ static int read_at(const struct replica_reconciliation *reconciliation, const st
     return 0;
 }
 
+int view_sides_read_earlier(const struct replica_reconciliation *reconciliation,
+                            const struct replica_target_name *name, uint64_t seq,
+                            struct replica_version *ret_version)
+{
+    assert(seq <= reconciliation->apply_seq);
+    return read_at(reconciliation, replica_volume_map(reconciliation->step->volume), name, seq, ret_version);
+}
+
 int view_sides_read_theirs(struct replica_reconciliation *reconciliation,
                            const struct replica_target_name *name, struct replica_version *ret_version)
 {
@@ -306,7 +314,7 @@ static int resolve_move(const struct replica_reconciliation *reconciliation, str
 
 /* Comparing them */
 
-static bool is_own_commit(const struct replica_view *view, const struct replica_stamp *stamp)
+bool view_sides_is_own_commit(const struct replica_view *view, const struct replica_stamp *stamp)
 {
     for (size_t i = 0; i < view->own_n; i++)
         if (replica_id_equal(&view->own[i].stamp.commit, &stamp->commit))
@@ -322,7 +330,7 @@ static bool is_unseen(const struct replica_view *view, const struct view_sides *
         return true;
 
     /* A record takes over the base of an uncommitted removal beneath it, and a commit may then take only the removal. */
-    if (theirs->tombstone && is_own_commit(view, &theirs->stamp))
+    if (theirs->tombstone && view_sides_is_own_commit(view, &theirs->stamp))
         return false;
 
     /* A new file has no base, whether or not the view knows of a removal there. */

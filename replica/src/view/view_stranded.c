@@ -1,4 +1,4 @@
-/* A write is *stranded* if its file ends up without a name, although no writer has removed the last one. For example:
+/* A write is *stranded* if its file ends up without a name, although no writer has knowingly removed the written data. For example:
  *
  *   1. Another writer removes "log", which has the hard link "copy".
  *   2. Our view still shows both names, and appends to the file. The volume has those lines under "copy".
@@ -10,6 +10,7 @@
 
 #include "replica/error.h"
 #include "replica/number.h"
+#include "view/view_intent.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -18,9 +19,10 @@
 struct object {
     struct replica_slot slot;
     struct replica_id id;
-    uint64_t written_ms; /* of a write that the commit makes or takes away; 0: none */
+    uint64_t written_ms; /* of a write that only this object may have after the commit; 0: none */
     uint32_t removed_n;  /* names of the volume that the commit takes away */
-    bool is_settled;     /* The commit ends the object, gives it a name, or has its data in another file. */
+    bool has_outlived;   /* Our view has ended the object, but another writer has written to it later. */
+    bool needs_no_copy;  /* The commit ends the object, gives it a name, or has its data in another file. */
 };
 
 /* NULL: out of memory. */
@@ -71,7 +73,7 @@ static int note_unlink(struct replica_reconciliation *reconciliation, const stru
 
 /* The op removes or replaces a plain file. If the view has shown a link there, an earlier commit has given that file the object's
  * data (view_detach.c). */
-static int note_detached(struct replica_reconciliation *reconciliation, const struct view_sides *sides)
+static int note_end_of_detached(struct replica_reconciliation *reconciliation, const struct view_sides *sides)
 {
     struct replica_view *view = reconciliation->step->view, past;
     const struct replica_target_name name = view_name_of_op(&sides->op);
@@ -96,18 +98,19 @@ static int note_ours(struct replica_reconciliation *reconciliation, const struct
 {
     const struct replica_id id = object_of_ours(sides);
     const bool is_dropped = ruling.verdict == VIEW_YIELDS;
+    const bool ends_object = sides->op.target == REPLICA_TARGET_OBJECT && sides->op.tombstone;
 
-    /* An op that ends an object counts even if it is dropped, because our view then shows no name either. */
-    if (replica_id_is_zero(&id) || (is_dropped && !sides->op.tombstone))
+    if (replica_id_is_zero(&id) || (is_dropped && !ends_object))
         return 0;
 
     struct object *object = find_or_add(reconciliation, &id);
     if (object == NULL)
         return REPLICA_E_NOMEM;
 
-    const bool is_copied = !is_dropped && !view_verdict_keeps_op(ruling.verdict);
-    if (sides->op.target == REPLICA_TARGET_PATH || sides->op.tombstone || is_copied)
-        object->is_settled = true;
+    if (is_dropped)
+        object->has_outlived = true;
+    else if (ends_object || sides->op.target == REPLICA_TARGET_PATH || !view_verdict_keeps_op(ruling.verdict))
+        object->needs_no_copy = true;
     else if (ruling.writes_data)
         object->written_ms = sides->intent.written_ms;
     return 0;
@@ -125,71 +128,90 @@ int view_stranded_note(struct replica_reconciliation *reconciliation, const stru
         return note_unlink(reconciliation, sides, &sides->theirs.entry.object);
     if (!replica_id_is_zero(&sides->theirs.object))
         return note_unlink(reconciliation, sides, &sides->theirs.object);
-    return sides->is_diverged ? note_detached(reconciliation, sides) : 0;
+    return sides->is_diverged ? note_end_of_detached(reconciliation, sides) : 0;
 }
 
 /* The objects */
 
 struct search {
     struct replica_reconciliation *reconciliation;
-    struct replica_id object;
+    const struct object *object;
     uint64_t written_ms; /* of its last write */
 };
 
-static int link_copy(struct replica_reconciliation *reconciliation, const struct replica_id *object,
-                     struct replica_path path)
+/* Whether our view knew of that version when it made the changes of this commit. */
+static bool was_seen(const struct replica_view *view, const struct replica_version *version)
 {
-    const struct replica_op link = {.path = path, .entry = {.kind = REPLICA_KIND_LINK, .object = *object}};
-    struct view_copy_place place;
-
-    const int rv = view_copies_choose(reconciliation, &link, true /* in place */, &place);
-    if (rv != 0)
-        return rv;
-
-    /* After a conflict in place, that copy has our data, and the object has the other writer's. */
-    place.keeps_earlier = true;
-    return view_copies_add(reconciliation, &place, &link);
+    const uint64_t snapshot = view->dirty_snapshot != 0 ? view->dirty_snapshot : view->info.options.snapshot;
+    return version->apply_seq <= snapshot || view_sides_is_own_commit(view, &version->stamp);
 }
 
 /* Returns 1 once the file has its copy, which ends the search. */
-static int copy_if_lost_before_write(void *context, const struct replica_target_name *name)
+static int copy_if_lost_before_write(void *context, const struct replica_target_name *name, uint64_t lost_seq)
 {
     const struct search *search = context;
-    struct replica_version successor = {0};
+    struct replica_reconciliation *reconciliation = search->reconciliation;
+    const struct replica_view *view = reconciliation->step->view;
+    struct replica_version removal = {0}; /* or the file that has replaced the link */
 
-    int rv = view_sides_read_theirs(search->reconciliation, name, &successor);
-    const bool is_earlier = rv == 0 && successor.written_ms < search->written_ms;
-    replica_version_close(&successor);
-    if (!is_earlier)
+    /* Our view cannot rely on a name that it does not show. */
+    if (!search->object->has_outlived && !replica_path_is_below(name->path, view->info.options.sub))
+        return 0;
+
+    int rv = view_sides_read_earlier(reconciliation, name, lost_seq, &removal);
+    const bool is_earlier = removal.written_ms < search->written_ms || !reconciliation->trusts_clock;
+
+    /* Either we have relied on that name, or the writer of the later data has. */
+    const bool is_relied_on = !was_seen(view, &removal) || search->object->has_outlived;
+    replica_version_close(&removal);
+    if (rv != 0 || !is_earlier || !is_relied_on)
         return rv;
 
-    rv = link_copy(search->reconciliation, &search->object, name->path);
+    rv = view_copies_link(reconciliation, name->path, &search->object->id);
     return rv != 0 ? rv : 1;
+}
+
+/* The write may be in an earlier commit. *ret_ms is 0 if there is no write that our view could strand. */
+static int find_last_write(struct replica_reconciliation *reconciliation, const struct object *object,
+                           uint64_t *ret_ms)
+{
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = object->id};
+    struct replica_version version = {0};
+    uint64_t written_ms = object->written_ms;
+    bool is_overlaid;
+
+    /* If our view has not seen the object, it has removed a plain file. The commit reports their version as lost. */
+    int rv = view_record_merged(reconciliation->step->view, &name, &version, &is_overlaid);
+    const bool is_known = rv == 0 || version.tombstone;
+    if (rv == 0 || rv == REPLICA_E_NOTFOUND)
+        rv = view_sides_read_theirs(reconciliation, &name, &version);
+    if (rv == 0 && !version.tombstone)
+        written_ms = replica_max(written_ms, version.written_ms);
+    replica_version_close(&version);
+
+    /* A file's first link creates its object, and writes no data. */
+    *ret_ms = is_known && written_ms > VIEW_LONG_AGO_MS ? written_ms : 0;
+    return rv;
 }
 
 static int keep_if_stranded(struct replica_reconciliation *reconciliation, const struct object *object)
 {
     const struct replica_map *map = replica_volume_map(reconciliation->step->volume);
-    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = object->id};
-    struct search search = {reconciliation, object->id, object->written_ms};
-    struct replica_version version = {0};
+    struct search search = {.reconciliation = reconciliation, .object = object};
     uint32_t names_n = 0;
-    assert(!object->is_settled);
+    assert(!object->needs_no_copy);
 
     int rv = map_show_count_links(map, &object->id, reconciliation->apply_seq, &names_n);
     *reconciliation->step->reads += 1 + names_n;
     if (rv != 0 || names_n > object->removed_n)
         return rv;
 
-    /* The write may be in an earlier commit. */
-    rv = view_sides_read_theirs(reconciliation, &name, &version);
-    if (rv == 0 && !version.tombstone)
-        search.written_ms = replica_max(search.written_ms, version.written_ms);
-    replica_version_close(&version);
+    rv = find_last_write(reconciliation, object, &search.written_ms);
+    if (rv != 0 || search.written_ms == 0)
+        return rv;
 
-    if (rv == 0)
-        rv = map_show_each_former_link(map, &object->id, reconciliation->apply_seq, copy_if_lost_before_write,
-                                       &search);
+    rv = map_show_each_former_link(map, &object->id, reconciliation->apply_seq, copy_if_lost_before_write,
+                                   &search);
     return rv < 0 ? rv : 0;
 }
 
@@ -198,7 +220,7 @@ int view_stranded_keep(struct replica_reconciliation *reconciliation)
     const struct replica_reconcile_step *step = reconciliation->step;
 
     REPLICA_TABLE_EACH (struct object, object, &reconciliation->objects, slot) {
-        const bool is_at_risk = !object->is_settled && (object->written_ms != 0 || object->removed_n > 0);
+        const bool is_at_risk = !object->needs_no_copy && (object->written_ms != 0 || object->removed_n > 0);
         const int rv = is_at_risk ? keep_if_stranded(reconciliation, object) : 0;
         if (rv != 0)
             return rv;

@@ -229,10 +229,10 @@ int map_show_has_link(const struct replica_map *map, const struct replica_id *ob
 /* Visits the names that are links of the object at seq; non-zero stops and is returned. */
 int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
                        int (*visit)(void *context, const struct replica_target_name *name), void *context);
-/* The same for the names that it has lost, as far as the history has them. */
+/* The same for the names that it has lost, as far as the history has them. lost_seq: where that commit was applied. */
+typedef int (*map_former_link_fn)(void *context, const struct replica_target_name *name, uint64_t lost_seq);
 int map_show_each_former_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
-                              int (*visit)(void *context, const struct replica_target_name *name),
-                              void *context);
+                              map_former_link_fn visit, void *context);
 #define MAP_LINKS_MAX 65000 /* counted at most: as ext4 allows */
 int map_show_count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
                          uint32_t *ret_n);

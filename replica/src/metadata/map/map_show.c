@@ -33,9 +33,8 @@ static bool looks_like_alias(struct replica_path name)
            memcmp(name.text + name.size - ALIAS_SUFFIX, ALIAS_MARK, sizeof ALIAS_MARK - 1) == 0;
 }
 
-static int each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
-                     bool is_linked, int (*visit)(void *context, const struct replica_target_name *name),
-                     void *context)
+int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
+                       int (*visit)(void *context, const struct replica_target_name *name), void *context)
 {
     struct map_newest newest = {.found = {.size = 0}};
     struct map_key prefix;
@@ -45,7 +44,7 @@ static int each_link(const struct replica_map *map, const struct replica_id *obj
     while (map_newest_next(&newest, &scan, seq)) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name;
-        if (scan.value_n != 1 || scan.value[0] != is_linked)
+        if (scan.value_n != 1 || scan.value[0] != 1)
             continue;
         scan.rv = map_key_parse_target(scan.rest, scan.rest_n - MAP_VERSION_SIZE, text, &name);
         if (scan.rv == 0)
@@ -54,17 +53,26 @@ static int each_link(const struct replica_map *map, const struct replica_id *obj
     return replica_scan_end(&scan);
 }
 
-int map_show_each_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
-                       int (*visit)(void *context, const struct replica_target_name *name), void *context)
-{
-    return each_link(map, object, seq, true, visit, context);
-}
-
 int map_show_each_former_link(const struct replica_map *map, const struct replica_id *object, uint64_t seq,
-                              int (*visit)(void *context, const struct replica_target_name *name),
-                              void *context)
+                              map_former_link_fn visit, void *context)
 {
-    return each_link(map, object, seq, false, visit, context);
+    struct map_newest newest = {.found = {.size = 0}};
+    struct map_key prefix;
+
+    map_key_start(&prefix, 'n', &map->volume);
+    map_key_append(&prefix, object->bytes, sizeof object->bytes);
+    struct replica_scan scan = MAP_SCAN(map->kv, prefix, MAP_VERSION_SIZE);
+    while (map_newest_next(&newest, &scan, seq)) {
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_target_name name;
+
+        if (scan.value_n != 1 || scan.value[0] != 0)
+            continue;
+        scan.rv = map_key_parse_target(scan.rest, scan.rest_n - MAP_VERSION_SIZE, text, &name);
+        if (scan.rv == 0)
+            scan.rv = visit(context, &name, ~map_key_number(&scan));
+    }
+    return replica_scan_end(&scan);
 }
 
 int map_show_count_links(const struct replica_map *map, const struct replica_id *object, uint64_t seq,

@@ -582,8 +582,7 @@ static void a_directory_is_shared_after_each_lost_race(void **state)
 {
     (void)state;
     begin(false);
-    make_directory(GONE, "d", 0755);
-    leave("d/ours", "result");
+    leave_rows("ours\n");
 
     struct world_call *commit = start_held_commit();
     for (size_t i = 1; i <= 3 /* races */; i++) {
@@ -594,7 +593,7 @@ static void a_directory_is_shared_after_each_lost_race(void **state)
     finish_held_commit(commit);
 
     assert_int_equal(replica_view_leftover_state(view_of(GONE))->files_n, 0);
-    test_see(&three, NEXT, "d/ours", "result");
+    test_see(&three, NEXT, "d/rows", "ours\n");
     end();
 }
 
@@ -625,6 +624,22 @@ static void leftovers_do_not_change_the_permissions_of_a_new_directory(void **st
 
     assert_int_equal(commit_automatically(), 0);
     see_aside("d/rows", "ours\n");
+    end();
+}
+
+static void parts_are_not_added_to_the_directory_of_a_successor(void **state)
+{
+    (void)state;
+    begin(false);
+    leave_rows("ours\n");
+    leave("d/part-1", "ours");
+    make_directory(NEXT, "d", 0755);
+    test_publish(&three, NEXT, "d/part-0", "theirs");
+    mark();
+
+    assert_int_equal(commit_automatically(), 0);
+    see_aside("d/part-1", "ours");
+    assert_false(exists("d/part-1"));
     end();
 }
 
@@ -893,6 +908,7 @@ int main(void)
         cmocka_unit_test(a_directory_is_shared_after_each_lost_race),
         cmocka_unit_test(a_log_in_such_a_directory_is_set_aside_alone),
         cmocka_unit_test(leftovers_do_not_change_the_permissions_of_a_new_directory),
+        cmocka_unit_test(parts_are_not_added_to_the_directory_of_a_successor),
         cmocka_unit_test(a_renamed_checkpoint_is_not_mixed_with_that_of_a_successor),
         cmocka_unit_test(leftovers_do_not_revive_a_renamed_directory),
         cmocka_unit_test(a_removal_spares_a_newer_version),

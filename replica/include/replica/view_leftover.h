@@ -62,8 +62,8 @@ void replica_view_leftover_note_commit(struct replica_view *view);
 int replica_view_leftover_note_ops(struct replica_view *view, const uint8_t *ops, size_t n);
 /* The condition under which that commit revives no name that another writer has created and removed. */
 struct replica_condition replica_view_leftover_condition(const struct replica_view *view);
-/* Adds a condition for each directory of that commit's ops which another writer has created too, so that TREE accepts it. Errors:
- * TOOBIG, MALFORMED, CORRUPT, IO, NOMEM. */
+/* Adds a condition for each directory of that commit's ops which another writer has created too, so that TREE accepts it. It does so
+ * only if all new files of the commit are logs. Errors: TOOBIG, MALFORMED, CORRUPT, IO, NOMEM. */
 int replica_view_leftover_share_directories(struct replica_view *view, const struct replica_buffer *ops,
                                             struct replica_buffer *conditions);
 

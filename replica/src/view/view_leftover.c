@@ -2,9 +2,12 @@
 
 #include "replica/mutant.h"
 #include "replica/number.h"
+#include "replica/quota.h"
 #include "replica/view_shared.h"
 #include "view/view_aside.h"
+#include "view/view_intent.h"
 #include "view/view_leftover.h"
+#include "view/view_reconcile.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -243,11 +246,35 @@ static int share_directory(void *context, const struct replica_op *op)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* Errors: EXISTS (the op creates a file that is no log). */
+static int check_new_file(void *view, const struct replica_op *op)
+{
+    const struct replica_target_name name = view_name_of_op(op);
+    struct entry_intent intent;
+
+    if (op->tombstone || op->entry.kind == REPLICA_KIND_DIRECTORY || !replica_stamp_is_zero(&op->base))
+        return 0;
+
+    /* An earlier attempt has moved a log there. */
+    if (replica_quota_is_set_aside(&name))
+        return 0;
+
+    const int rv = view_intent_of_commit(view, &name, &intent);
+    if (rv != 0)
+        return rv;
+    return intent.kind == ENTRY_APPEND ? 0 : REPLICA_E_EXISTS;
+}
+
 int replica_view_leftover_share_directories(struct replica_view *view, const struct replica_buffer *ops,
                                             struct replica_buffer *conditions)
 {
     struct sharing sharing = {.view = view, .conditions = conditions};
     assert(view->info.commit != REPLICA_COMMIT_NONE);
+
+    /* The other writer may be this one's successor, whose checkpoint or data set must not gain a dead writer's parts. */
+    const int rv = replica_ops_each(ops->data, ops->size, check_new_file, view);
+    if (rv != 0)
+        return rv == REPLICA_E_EXISTS ? 0 : rv;
 
     return replica_ops_each(ops->data, ops->size, share_directory, &sharing);
 }

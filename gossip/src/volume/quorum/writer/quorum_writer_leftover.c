@@ -31,7 +31,7 @@ static uint64_t find_generation(const struct commit *commit, const struct replic
     return replica_min(generation, replica_view_leftover_generation(view));
 }
 
-/* TREE also keeps the leftovers out of a directory that another writer has renamed or removed. */
+/* TREE also keeps the leftovers out of a directory that another writer has created, renamed or removed. */
 int quorum_writer_leftover_begin(struct commit *commit, struct replica_view *view)
 {
     commit->leftover_generation = find_generation(commit, view);
@@ -90,7 +90,7 @@ int quorum_writer_leftover_add_condition(struct commit *commit, struct replica_v
     if (commit->leftover_generation == 0 || commit->conditions.size == 0)
         return 0;
 
-    /* Jobs that start together all run `mkdir -p`. Only their files can conflict, as in a directory that existed before. */
+    /* Jobs that start together all run `mkdir -p`. Their logs should still merge. */
     if (commit->has_leftovers) {
         const int rv = replica_view_leftover_share_directories(view, &commit->ops, &commit->conditions);
         if (rv != 0)

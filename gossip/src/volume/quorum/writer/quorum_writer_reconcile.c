@@ -288,7 +288,7 @@ static bool has_lost_race(const struct gossip_quorum *quorum, const struct commi
     const bool is_directory = rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY;
     replica_version_close(&version);
 
-    /* Even a commit of plain saves can share a new directory. */
+    /* Even a commit without conditions for its files can share a new directory. */
     return is_new && (result_of(commit)->needs_conditions || is_directory);
 }
 

@@ -3,6 +3,7 @@ import contextlib
 import glob
 import json
 import os
+import random
 import sqlite3
 import subprocess
 import unittest
@@ -127,6 +128,47 @@ class Conflicts(TwoMounts):
         result = self.second.cli("commit", self.b, check=6)
         self.assertIn(b"lost+found-", result.stderr)
         self.assertEqual([read(path) for path in glob.glob(f"{self.published()}/lost+found-*/d/log")], [head + b"line\n"])
+
+    def test_a_database_conflicts_although_its_writer_has_linked_it(self):
+        self.begin(lambda top: insert(f"{top}/study.db", "zero"))
+        os.link(f"{self.b}/study.db", f"{self.b}/backup")
+        self.commit(self.second)
+        insert(f"{self.a}/study.db", "one")
+        self.commit(self.first)
+
+        insert(f"{self.b}/study.db", "two")
+        self.second.cli("commit", self.b, check=6)
+        top = self.published()
+        self.assertEqual(rows(f"{top}/d/study.db"), ["zero", "one"])
+        self.assertEqual([rows(path) for path in glob.glob(f"{top}/lost+found-*/d/study.db")], [["zero", "two"]])
+
+    def test_all_lines_reach_a_log_that_both_writers_link_at_random(self):
+        """Each writer makes and removes a link of its own, as a job does that keeps a snapshot with `cp -al`."""
+        seeds = range(1500 if remora.LONG else 100)
+        self.begin(lambda top: [write(f"{top}/log-{seed}", b"head\n") for seed in seeds])
+
+        for seed in seeds:
+            draws, steps, lines = random.Random(seed), [], [b"head"]
+            for turn in range(12):
+                name, node, top = draws.choice([("a", self.first, self.a), ("b", self.second, self.b)])
+                step = draws.choice(["append", "append", "link", "link", "commit", "commit", "reload"])
+                steps.append(f"{name} {step}")
+                log = f"{top}/log-{seed}"
+                if step == "append":
+                    lines.append(b"%d" % turn)
+                    append(log, lines[-1] + b"\n")
+                elif step == "link" and os.path.exists(f"{log}-{name}"):
+                    os.remove(f"{log}-{name}")
+                elif step == "link":
+                    os.link(log, f"{log}-{name}")
+                else:
+                    node.cli(step, top, check=None)
+
+            for node, top in (self.first, self.a), (self.second, self.b):
+                node.cli("commit", top, check=None)
+            with self.subTest(seed=seed, steps=steps):
+                self.assertCountEqual(self.voter.cli("cat", self.volume, f"/d/log-{seed}").stdout.split(), lines)
+        self.assertEqual(glob.glob(f"{self.published()}/lost+found-*/d/*"), [])
 
     def test_an_unfinished_save_through_a_hard_link_brings_no_old_data_back(self):
         self.begin(lambda top: (write(f"{top}/last", b"\0step 100"), os.link(f"{top}/last", f"{top}/best")))

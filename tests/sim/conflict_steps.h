@@ -134,7 +134,10 @@ static inline int rename_whole(void *context, struct replica_view *view, struct 
 static inline int link_path(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct change *change = context;
-    return replica_view_link(view, PATH(change->path), PATH(change->to), &(struct replica_id){{7}}, log);
+    const struct replica_id *object =
+        &replica_view_info(view)->options.id; /* Each writer links only one file. */
+
+    return replica_view_link(view, PATH(change->path), PATH(change->to), object, log);
 }
 
 /* Commits */

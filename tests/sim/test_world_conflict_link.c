@@ -6,7 +6,8 @@
 static int note_other_name(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct change *change = context;
-    return replica_view_intent_note_other_name(view, PATH(change->path), PATH(change->to), log);
+    return replica_view_intent_note_other_name(view, PATH(change->path), PATH(change->to), true /* is_save */,
+                                               log);
 }
 
 /* The program has opened "last", but its mount has taken that for "best". */
@@ -156,6 +157,57 @@ static void lines_reach_the_file_that_has_replaced_a_hard_link(void **state)
 
     take_steps("uw", append_own_line);
     see("run/log", "rotated\nb\n");
+    end();
+}
+
+static uint32_t links_of(const char *path)
+{
+    struct replica_version version = {0};
+
+    reload(JUDGE);
+    assert_int_equal(replica_view_lookup(view_of(JUDGE), PATH(path), &version), 0);
+    const uint32_t links = version.links;
+    replica_version_close(&version);
+    return links;
+}
+
+static void a_mode_stays_whether_a_link_is_committed_before_or_after_it(void **state)
+{
+    (void)state;
+    for (int is_link_first = 0; is_link_first < 2; is_link_first++) {
+        begin("model", "step 50");
+        edit(OTHER, link_path, (struct change){.path = "model", .to = "best"});
+        edit(STALE, set_mode, (struct change){.path = "model", .mode = 0600});
+        commit(is_link_first ? OTHER : STALE);
+        commit(is_link_first ? STALE : OTHER);
+
+        assert_int_equal(mode_of("model"), 0600);
+        see("best", "step 50");
+        if (is_link_first)
+            assert_int_equal(mode_of("best"), 0600);
+
+        edit(STALE, set_mode, (struct change){.path = "model", .mode = 0400});
+        commit_with(STALE, REPLICA_COMMIT_REQUESTED);
+        assert_int_equal(mode_of("model"), 0400);
+        assert_int_equal(lost_versions(), 0);
+        end();
+    }
+}
+
+static void a_first_link_leaves_the_links_of_another_writer_alone(void **state)
+{
+    (void)state;
+    begin("run/log", "head\n");
+    edit(OTHER, link_path, (struct change){.path = "run/log", .to = "theirs"});
+    commit(OTHER);
+    take_steps("l", NULL);
+    assert_int_equal(links_of("theirs"), 2);
+
+    append(OTHER, "theirs", "a\n");
+    commit(OTHER);
+    see("run/log", "head\na\n");
+    take_steps("W", append_own_line);
+    see("run/log", "head\na\nb\n");
     end();
 }
 
@@ -475,6 +527,8 @@ int main(void)
         cmocka_unit_test(links_and_renames_keep_no_appended_line_from_merging),
         cmocka_unit_test(links_and_renames_hide_no_conflict_of_a_change_in_place),
         cmocka_unit_test(lines_reach_the_file_that_has_replaced_a_hard_link),
+        cmocka_unit_test(a_mode_stays_whether_a_link_is_committed_before_or_after_it),
+        cmocka_unit_test(a_first_link_leaves_the_links_of_another_writer_alone),
         cmocka_unit_test(a_write_revives_no_removed_name_while_the_file_has_another),
         cmocka_unit_test(a_log_whose_last_name_was_removed_begins_again),
         cmocka_unit_test(a_linked_log_that_was_written_and_removed_begins_again),

@@ -13,9 +13,10 @@
 /* The file has been truncated to zero, so it is a new write, which depends on no earlier version. */
 int replica_view_intent_note_save(struct replica_view *view, struct replica_path path,
                                   struct replica_kv_batch *log);
-/* The same file may have been opened as `other` instead. This does nothing unless both are names of one file with hard links. */
+/* The file that has just been written may have been opened as `other` instead. This does nothing unless both are names of one file with hard links. */
 int replica_view_intent_note_other_name(struct replica_view *view, struct replica_path path,
-                                        struct replica_path other, struct replica_kv_batch *log);
+                                        struct replica_path other, bool is_save,
+                                        struct replica_kv_batch *log);
 /* The file has just been created without O_TRUNC and O_EXCL, as by `touch`. */
 int replica_view_intent_note_create(struct replica_view *view, struct replica_path path,
                                     struct replica_kv_batch *log);

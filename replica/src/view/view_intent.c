@@ -228,7 +228,7 @@ int replica_view_intent_note_save(struct replica_view *view, struct replica_path
 }
 
 int replica_view_intent_note_other_name(struct replica_view *view, struct replica_path path,
-                                        struct replica_path other, struct replica_kv_batch *log)
+                                        struct replica_path other, bool is_save, struct replica_kv_batch *log)
 {
     struct replica_entry link = {.kind = REPLICA_KIND_LINK};
     struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
@@ -250,10 +250,10 @@ int replica_view_intent_note_other_name(struct replica_view *view, struct replic
         rv = view_write_check_parent(view, name.path, log);
     if (rv == 0)
         rv = view_record_put(view, &name, false, &link, log);
-    if (rv == 0)
+    if (rv == 0 && is_save)
         rv = note_target(view, &name, note_save, log);
 
-    /* Nothing is saved through an alias. */
+    /* Nothing is written through an alias. */
     return rv == REPLICA_E_READONLY ? 0 : rv;
 }
 

@@ -244,6 +244,21 @@ static void add_op(struct replica_reconciliation *reconciliation, struct replica
         reconciliation->byte_count += op->entry.size;
 }
 
+/* They have linked our file. An op for its name would make that a file of its own, so the entry goes to their object. */
+static void change_their_object(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                                const struct replica_entry *entry)
+{
+    const uint64_t commit_ms = reconciliation->step->view->frozen.time_ms;
+    const struct replica_op op = {.target = REPLICA_TARGET_OBJECT,
+                                  .object = sides->theirs.object,
+                                  .base = sides->object_stamp,
+                                  .entry = *entry,
+                                  .age_ms = commit_ms - replica_min(sides->theirs.written_ms, commit_ms)};
+
+    replica_op_pack(&reconciliation->copies, &op);
+    reconciliation->result.has_merged = true;
+}
+
 /* Changes the op's entry as the verdict says. A verdict that turns out to be impossible or needless is replaced. */
 static int merge_entry(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                        enum view_verdict *verdict, struct replica_op *op)
@@ -257,6 +272,11 @@ static int merge_entry(struct replica_reconciliation *reconciliation, const stru
         /* A commit of this view that is yet to be applied may have changed the attributes. */
         if (replica_entry_equal(&op->entry, &sides->theirs.entry) && !view_sides_is_behind(reconciliation))
             *verdict = VIEW_YIELDS;
+    }
+
+    if (*verdict == VIEW_APPLIES && !replica_id_is_zero(&sides->theirs.object)) {
+        change_their_object(reconciliation, sides, &op->entry);
+        *verdict = VIEW_YIELDS;
     }
 
     if (*verdict != VIEW_JOINS)

@@ -27,7 +27,7 @@ struct replica_reconciliation {
     size_t offset;    /* of the next op in the view's list */
     bool has_skipped; /* An op was not compared, since an explicit commit without conditions wins anyway. */
     struct replica_buffer ops;    /* the new list so far */
-    struct replica_buffer copies; /* its ops for lost+found-…, unsorted */
+    struct replica_buffer copies; /* its ops for other targets, such as those in lost+found-…; unsorted */
     uint64_t op_count, byte_count;
 
     struct replica_buffer versions; /* conditions on single targets */
@@ -50,6 +50,8 @@ struct view_sides {
     struct entry_intent intent;    /* view_sides_find leaves only saves, edits and appends. */
     struct replica_version seen;   /* what the view showed before its change; of kind 0 if that has expired */
     struct replica_version theirs; /* what the volume has */
+    struct replica_stamp
+        object_stamp; /* if `theirs` is a hard link that is shown with the entry of its object */
     bool is_diverged; /* The base is a commit of this view, but `seen` is not what that has published. */
     bool is_unseen;   /* Another writer has changed the target. */
     bool is_ahead;    /* The base is a version that this node has yet to apply. */

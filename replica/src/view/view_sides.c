@@ -115,6 +115,7 @@ static int follow_link(struct replica_reconciliation *reconciliation, struct vie
     if (rv == 0 && !object.tombstone && sides->seen.entry.kind != REPLICA_KIND_LINK) {
         const struct replica_buffer bytes = theirs->bytes;
         theirs->object = name.object;
+        sides->object_stamp = object.stamp;
         theirs->entry = object.entry;
         theirs->bytes = object.bytes;
         object.bytes = bytes;

@@ -56,18 +56,28 @@ static struct replica_id object_of_ours(const struct view_sides *sides)
 }
 
 /* The op removes or replaces a link of the volume. */
-static int note_unlink(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
-                       const struct replica_id *id)
+static int note_unlink(struct replica_reconciliation *reconciliation, const struct view_sides *sides)
 {
-    const struct replica_id ours = object_of_ours(sides);
+    const struct replica_id ours = object_of_ours(sides), *theirs = &sides->theirs.entry.object;
+    assert(sides->theirs.entry.kind == REPLICA_KIND_LINK);
 
-    if (replica_id_equal(id, &ours))
+    if (replica_id_equal(theirs, &ours))
         return 0;
 
-    struct object *object = find_or_add(reconciliation, id);
+    struct object *object = find_or_add(reconciliation, theirs);
     if (object == NULL)
         return REPLICA_E_NOMEM;
     object->removed_n++;
+    return 0;
+}
+
+/* The same where our view has seen a plain file. The op was compared with the object's data, so it includes that, or reports it as lost. */
+static int note_compared_object(struct replica_reconciliation *reconciliation, const struct view_sides *sides)
+{
+    struct object *object = find_or_add(reconciliation, &sides->theirs.object);
+    if (object == NULL)
+        return REPLICA_E_NOMEM;
+    object->needs_no_copy = true;
     return 0;
 }
 
@@ -123,11 +133,10 @@ int view_stranded_note(struct replica_reconciliation *reconciliation, const stru
     if (rv != 0 || !view_verdict_keeps_op(ruling.verdict) || sides->theirs.tombstone)
         return rv;
 
-    /* view_sides_find may have replaced their link by its object's entry. */
     if (sides->theirs.entry.kind == REPLICA_KIND_LINK)
-        return note_unlink(reconciliation, sides, &sides->theirs.entry.object);
+        return note_unlink(reconciliation, sides);
     if (!replica_id_is_zero(&sides->theirs.object))
-        return note_unlink(reconciliation, sides, &sides->theirs.object);
+        return note_compared_object(reconciliation, sides);
     return sides->is_diverged ? note_end_of_detached(reconciliation, sides) : 0;
 }
 

@@ -114,6 +114,23 @@ static enum view_verdict judge_save(const struct replica_reconciliation *reconci
     return ours == NULL || ours->kind == REPLICA_KIND_DIRECTORY ? VIEW_YIELDS : VIEW_LOSES;
 }
 
+/* Our first hard link moves the version that we have seen into an object. That must undo neither their attributes nor their own links. */
+static bool would_link_revert(const struct view_sides *sides)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+
+    if (seen == NULL || theirs == NULL || seen->kind == REPLICA_KIND_LINK)
+        return false;
+    if (!replica_id_is_zero(&sides->theirs.object))
+        return true;
+
+    /* The view may remember only the id of the data. */
+    struct replica_entry attributes = *seen;
+    attributes.blob = theirs->blob;
+    return !replica_entry_equal(&attributes, theirs);
+}
+
 static enum view_verdict judge_unseen(const struct replica_reconciliation *reconciliation,
                                       const struct view_sides *sides, enum deed deed)
 {
@@ -129,12 +146,11 @@ static enum view_verdict judge_unseen(const struct replica_reconciliation *recon
     case DEED_SAVE:
         return judge_save(reconciliation, sides);
     case DEED_NAME:
+        if (ours != NULL && ours->kind == REPLICA_KIND_LINK && would_link_revert(sides))
+            return VIEW_YIELDS;
         return has_data_changed ? VIEW_YIELDS : VIEW_FOLLOWS;
     case DEED_ATTRIBUTES:
-        /* An op for their hard link would make the name a file of its own. */
-        if (theirs == NULL || theirs->kind != ours->kind || !replica_id_is_zero(&sides->theirs.object))
-            return VIEW_YIELDS;
-        return VIEW_APPLIES;
+        return theirs != NULL && theirs->kind == ours->kind ? VIEW_APPLIES : VIEW_YIELDS;
     case DEED_APPEND:
         if (!has_data_changed)
             return VIEW_FOLLOWS;

@@ -31,7 +31,7 @@
 #include <string.h>
 
 #define ATTEMPTS_MAX    100 /* to get a draft that still takes writes when it is used */
-#define SAVED_NAMES_MAX 64  /* of one file with hard links; each gets a record and an op */
+#define NOTED_NAMES_MAX 64  /* of one file with hard links; each gets a record and an op */
 
 static int act(struct mount_change *change)
 {
@@ -180,21 +180,25 @@ static void resume(struct mount_change *change, int code)
         begin_act(change);
 }
 
-/* An OPEN has only the inode, so the program may have saved a file with hard links through any name that the kernel knows. Each
- * of them has to conflict with another writer's file at that name. The last ones that were looked up come first. */
-static int save_other_names(const struct mount_change *change, struct replica_view *view,
-                            struct replica_path path, struct replica_kv_batch *log)
+/* An OPEN has only the inode, so the program may have written a file with hard links through any name that the kernel knows. The
+ * write has to meet another writer's file at each of them. The last ones that were looked up come first. */
+static int note_other_names(const struct mount_change *change, struct replica_view *view,
+                            struct replica_path path, bool is_save, struct replica_kv_batch *log)
 {
     struct mount_inodes *inodes = &change->mount->inodes;
     int rv = 0;
 
-    for (size_t n = 1; rv == 0 && n < SAVED_NAMES_MAX && mount_inodes_names_next(inodes, change->inode, n);
+    /* A shared mount always writes to the latest version of a file. */
+    if (change->mount->options.shared)
+        return 0;
+
+    for (size_t n = 1; rv == 0 && n < NOTED_NAMES_MAX && mount_inodes_names_next(inodes, change->inode, n);
          n++) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_path other;
 
         if (mount_inodes_path(inodes, change->inode, NULL, text, &other) == 0)
-            rv = replica_view_intent_note_other_name(view, path, other, log);
+            rv = replica_view_intent_note_other_name(view, path, other, is_save, log);
     }
     return rv;
 }
@@ -205,8 +209,7 @@ static int mark_draft(struct mount_change *change, struct replica_view *view, st
 {
     change->needs_mark = false;
 
-    /* A shared mount always writes to the latest version of a file. */
-    const int rv = change->mount->options.shared ? 0 : save_other_names(change, view, path, log);
+    const int rv = note_other_names(change, view, path, true /* is_save */, log);
     return rv != 0 ? rv : mount_saves_mark(change, view, path, log);
 }
 
@@ -226,6 +229,13 @@ static int mark_new_draft(struct node_file_tracker *tracker, struct replica_view
                           struct replica_path path, struct replica_kv_batch *log)
 {
     return mark_draft(change_of_tracker(tracker), view, path, log);
+}
+
+/* The draft continues the file's data. */
+static int note_new_draft(struct node_file_tracker *tracker, struct replica_view *view,
+                          struct replica_path path, struct replica_kv_batch *log)
+{
+    return note_other_names(change_of_tracker(tracker), view, path, false /* is_save */, log);
 }
 
 /* A file without a name needs no mark. */
@@ -305,8 +315,7 @@ static void ask(struct mount_change *change)
         return;
     }
     mount_tracker_init(&change->tracker, change->mount, change->inode);
-    if (change->begins_rewrite)
-        change->tracker.base.follow = mark_new_draft;
+    change->tracker.base.follow = change->begins_rewrite ? mark_new_draft : note_new_draft;
     if (change->needs_mark && change->was_finished) {
         change->tracker.base.precede = keep_finished;
         beginning->is_finished = true;

@@ -48,7 +48,7 @@ static inline void end(void)
 struct change {
     const char *path, *to;
     uint32_t mode;
-    bool is_created;
+    bool is_created, is_save;
 };
 
 static inline void edit(size_t node,

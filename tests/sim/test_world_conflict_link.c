@@ -6,7 +6,7 @@
 static int note_other_name(void *context, struct replica_view *view, struct replica_kv_batch *log)
 {
     const struct change *change = context;
-    return replica_view_intent_note_other_name(view, PATH(change->path), PATH(change->to), true /* is_save */,
+    return replica_view_intent_note_other_name(view, PATH(change->path), PATH(change->to), change->is_save,
                                                log);
 }
 
@@ -25,7 +25,7 @@ static void a_save_through_either_name_conflicts_with_a_file_that_replaces_it(vo
         if (is_save_later)
             edit(OTHER, rename_by_name, (struct change){.path = "tmp", .to = "last"});
         save(STALE, "best", "ours");
-        edit(STALE, note_other_name, (struct change){.path = "best", .to = "last"});
+        edit(STALE, note_other_name, (struct change){.path = "best", .to = "last", .is_save = true});
         if (!is_save_later)
             edit(OTHER, rename_by_name, (struct change){.path = "tmp", .to = "last"});
         commit(is_save_committed_later ? OTHER : STALE);
@@ -287,18 +287,6 @@ static void a_write_outlives_the_only_name_that_it_has_reached(void **state)
     }
 }
 
-static void a_write_outlives_the_name_at_which_it_has_begun_again(void **state)
-{
-    (void)state;
-    begin_linked("head\n");
-    remove_elsewhere("link");
-    remove_elsewhere("run/log");
-
-    take_steps("Wcpu", append_own_line);
-    see_copy("", "head\nb\n", true);
-    end();
-}
-
 static void a_new_file_at_the_removed_name_hides_no_stranded_write(void **state)
 {
     (void)state;
@@ -437,14 +425,18 @@ static void act_as_rival(enum rival rival)
     commit(OTHER);
 }
 
-/* A mount counts a save for each name that its programs have used. */
 static void save_own_text(const char *path)
 {
-    const char *other = strcmp(path, "link") == 0 ? "run/log" : "link";
-
     save(STALE, path, "b\n");
-    if (is_shown(STALE, other, ""))
-        edit(STALE, note_other_name, (struct change){.path = path, .to = other});
+}
+
+/* A mount counts a write for each name that its programs have used. */
+static void note_both_names(bool is_save)
+{
+    if (!is_shown(STALE, "run/log", "") || !is_shown(STALE, "link", ""))
+        return;
+    edit(STALE, note_other_name, (struct change){.path = "run/log", .to = "link", .is_save = is_save});
+    edit(STALE, note_other_name, (struct change){.path = "link", .to = "run/log", .is_save = is_save});
 }
 
 static char draw_step(struct gossip_random *random)
@@ -491,6 +483,8 @@ static void try_seed(uint64_t seed)
     for (size_t i = 0; i < RANDOM_STEPS; i++) {
         steps[i] = draw_step(&random);
         take_step(steps[i], write);
+        if (strchr("wW", steps[i]) != NULL)
+            note_both_names(write == save_own_text);
         if (strchr("wWu", steps[i]) != NULL)
             is_ours_kept = is_shown(STALE, "run/log", "b") || is_shown(STALE, "link", "b");
     }
@@ -533,7 +527,6 @@ int main(void)
         cmocka_unit_test(a_log_whose_last_name_was_removed_begins_again),
         cmocka_unit_test(a_linked_log_that_was_written_and_removed_begins_again),
         cmocka_unit_test(a_write_outlives_the_only_name_that_it_has_reached),
-        cmocka_unit_test(a_write_outlives_the_name_at_which_it_has_begun_again),
         cmocka_unit_test(a_new_file_at_the_removed_name_hides_no_stranded_write),
         cmocka_unit_test(a_write_outlives_earlier_removals_that_are_committed_one_by_one),
         cmocka_unit_test(a_name_that_the_view_has_seen_go_strands_no_write),

@@ -5,7 +5,7 @@
  *   3. Our view removes "copy", and relies on "log".
  *
  * The removal in step 1 came before the write, so it must not discard it. The commit therefore links the file into lost+found-….
- * The rule needs no knowledge of the name that the program has opened, which the kernel does not pass on. */
+ * Had they replaced "log" instead, or removed both names, the write would have gone to that name at once (view_detach.c). */
 #include "view/view_reconcile.h"
 
 #include "replica/error.h"
@@ -19,7 +19,7 @@
 struct object {
     struct replica_slot slot;
     struct replica_id id;
-    uint64_t written_ms; /* of a write that only this object may have after the commit; 0: none */
+    uint64_t written_ms; /* of the commit's write to it; 0: none */
     uint32_t removed_n;  /* names of the volume that the commit takes away */
     bool has_outlived;   /* Our view has ended the object, but another writer has written to it later. */
     bool needs_no_copy;  /* The commit ends the object, gives it a name, or has its data in another file. */
@@ -81,28 +81,6 @@ static int note_compared_object(struct replica_reconciliation *reconciliation, c
     return 0;
 }
 
-/* The op removes or replaces a plain file. If the view has shown a link there, an earlier commit has given that file the object's
- * data (view_detach.c). */
-static int note_end_of_detached(struct replica_reconciliation *reconciliation, const struct view_sides *sides)
-{
-    struct replica_view *view = reconciliation->step->view, past;
-    const struct replica_target_name name = view_name_of_op(&sides->op);
-    struct replica_version shown = {0};
-
-    view_lookup_past(view, view->frozen.low - 1, &past);
-    int rv = view_record_show(&past, &name, &shown);
-    if (rv == 0 && !shown.tombstone && shown.entry.kind == REPLICA_KIND_LINK) {
-        struct object *object = find_or_add(reconciliation, &shown.entry.object);
-        if (object != NULL)
-            object->written_ms = replica_max(object->written_ms, sides->theirs.written_ms);
-        else
-            rv = REPLICA_E_NOMEM;
-    }
-
-    replica_version_close(&shown);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
-
 static int note_ours(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                      struct view_ruling ruling)
 {
@@ -137,7 +115,7 @@ int view_stranded_note(struct replica_reconciliation *reconciliation, const stru
         return note_unlink(reconciliation, sides);
     if (!replica_id_is_zero(&sides->theirs.object))
         return note_compared_object(reconciliation, sides);
-    return sides->is_diverged ? note_end_of_detached(reconciliation, sides) : 0;
+    return 0;
 }
 
 /* The objects */
@@ -156,19 +134,21 @@ static bool was_seen(const struct replica_view *view, const struct replica_versi
 }
 
 /* Returns 1 once the file has its copy, which ends the search. */
-static int copy_if_lost_before_write(void *context, const struct replica_target_name *name, uint64_t lost_seq)
+static int copy_if_removed_before_write(void *context, const struct replica_target_name *name,
+                                        uint64_t lost_seq)
 {
     const struct search *search = context;
     struct replica_reconciliation *reconciliation = search->reconciliation;
     const struct replica_view *view = reconciliation->step->view;
-    struct replica_version removal = {0}; /* or the file that has replaced the link */
+    struct replica_version removal = {0};
 
     /* Our view cannot rely on a name that it does not show. */
     if (!search->object->has_outlived && !replica_path_is_below(name->path, view->info.options.sub))
         return 0;
 
     int rv = view_sides_read_earlier(reconciliation, name, lost_seq, &removal);
-    const bool is_earlier = removal.written_ms < search->written_ms || !reconciliation->trusts_clock;
+    const bool is_earlier =
+        removal.tombstone && (removal.written_ms < search->written_ms || !reconciliation->trusts_clock);
 
     /* Either we have relied on that name, or the writer of the later data has. */
     const bool is_relied_on = !was_seen(view, &removal) || search->object->has_outlived;
@@ -219,7 +199,7 @@ static int keep_if_stranded(struct replica_reconciliation *reconciliation, const
     if (rv != 0 || search.written_ms == 0)
         return rv;
 
-    rv = map_show_each_former_link(map, &object->id, reconciliation->apply_seq, copy_if_lost_before_write,
+    rv = map_show_each_former_link(map, &object->id, reconciliation->apply_seq, copy_if_removed_before_write,
                                    &search);
     return rv < 0 ? rv : 0;
 }

@@ -159,6 +159,14 @@ class Advice(unittest.TestCase):
                 self.voter.cli(*commands[0])
                 self.assertEqual(self.published(f"{top}model"), GOOD)
 
+    def test_a_failed_run_restores_each_name_of_a_file_with_hard_links(self) -> None:
+        self.run_script("", f'printf good >"$0"; ln "$0" {self.place}/best')
+        said = self.run_script("", 'printf half >"$0"; exit 1')
+
+        for words in re.findall(r"`remora (restore \S+ \S*/.*)`", said.decode()):
+            self.voter.cli(*shlex.split(words))
+        self.assertEqual([self.published(name) for name in ("model", "best")], [b"good"] * 2)
+
     def test_a_run_that_has_replaced_nothing_suggests_no_restore(self) -> None:
         self.assertNotIn(b"remora restore", self.run_script("", 'printf new >"$0"; exit 1'))
 

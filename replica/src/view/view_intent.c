@@ -206,24 +206,35 @@ static bool is_new(const struct view_record *record)
     return record->base_generation == 0 && replica_stamp_is_zero(&record->base);
 }
 
-static bool has_earlier_version(struct replica_view *view, struct replica_path path)
+/* A save changes the file under all its names, and `remora restore` repairs one name at a time. This is only advice, so errors are ignored. */
+static void note_overwritten(struct replica_view *view, struct replica_path path)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_target_name name;
     struct view_record record = {0};
+    struct replica_path_set names = {0};
+    uint32_t names_n;
 
     const bool has_version = view_unfinished_find_target(view, path, text, &name) == 0 &&
                              view_record_find(view, &name, &record) == 0 && !is_new(&record);
     view_record_close(&record);
-    return has_version;
+    if (!has_version)
+        return;
+
+    if (name.target == REPLICA_TARGET_OBJECT && view_links_count(view, &name.object, &names_n) == 0 &&
+        names_n <= REPLICA_VIEW_OVERWRITTEN_MAX)
+        (void)view_links_list(view, &name.object, &names);
+    for (size_t i = 0; i < names.n; i++)
+        replica_view_overwritten_add(view, replica_path_set_at(&names, i));
+    replica_view_overwritten_add(view, path);
+
+    replica_path_set_close(&names);
 }
 
 int replica_view_intent_note_save(struct replica_view *view, struct replica_path path,
                                   struct replica_kv_batch *log)
 {
-    if (has_earlier_version(view, path))
-        replica_view_overwritten_add(view, path);
-
+    note_overwritten(view, path);
     return note_file(view, path, note_save, log);
 }
 

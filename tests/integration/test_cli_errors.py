@@ -314,6 +314,9 @@ class Verbs(Errors):
         self.assertEqual(len(self.node.cli("log", "v", "/d/file").stdout.splitlines()), 2)
         self.cli_fails(1, "all earlier versions in the history have the same data", "restore", "v", "/d/file")
 
+    def test_log_does_not_list_all_versions_of_a_path_as_lost(self):
+        self.cli_fails(2, "--lost lists the lost versions of all paths", "log", "v", "--lost", "/d/file")
+
     def test_a_slash_at_the_end_is_for_directories(self):
         for verb, *target in ("cat",), ("stat",), ("ls",), ("du",), ("rm",), ("get", self.path("got")), ("get", "-"), ("mv", "moved"), ("cp", "copy"):
             self.cli_fails(1, "d/file/: Not a directory", verb, "v", "d/file/", *target)

@@ -79,6 +79,12 @@ int cli_verb_log(struct cli *cli)
     const char *volume = cli->args.words[0];
     if (strchr(volume, '@') != NULL)
         return cli_fail(CLI_REFUSED, "%s: `remora log` works on a whole volume; omit the \"@\" part", volume);
+    if (cli_flag(cli, "lost") && cli->args.words_n > 1)
+        return cli_fail(
+            CLI_REFUSED,
+            "--lost lists the lost versions of all paths; without it, those of %s are marked \"(lost)\"",
+            cli->args.words[1]);
+
     int code = cli_connect(cli);
     if (code != 0)
         return code;

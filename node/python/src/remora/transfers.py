@@ -39,10 +39,12 @@ def save(download: Download, transfer: Transfer) -> None:
     if isinstance(download.failure, IsADirectoryError):
         os.makedirs(transfer.target, exist_ok=True)
         return
+
+    # fsspec's own file systems create the directory before they look for the source.
+    os.makedirs(os.path.dirname(transfer.target) or ".", exist_ok=True)
     if download.failure is not None:
         raise download.failure
 
-    os.makedirs(os.path.dirname(transfer.target) or ".", exist_ok=True)
     transfer.progress.set_size(download.size)
     with open(transfer.target, "wb") as file:
         for piece in download.pieces():

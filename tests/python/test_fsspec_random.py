@@ -190,7 +190,18 @@ def keep_order(fs):
     fs.expand_path = expand
 
 
+def keep_occupied_directories(fs):
+    """With `maxdepth`, Debian's fsspec fails at a directory that has deeper entries. Current versions keep it."""
+    def rmdir(path, original=fs.rmdir):
+        if not fs.ls(path):
+            original(path)
+
+    fs.rmdir = rmdir
+
+
 def method(subject, _, name, paths, options):
+    if name == "rm" and "maxdepth" in options and isinstance(subject, Memory):
+        keep_occupied_directories(subject.fs)
     if name == "copy" and isinstance(paths[1], list) and not isinstance(subject, Remora):
         keep_order(subject.fs)
     result = getattr(subject.fs, name)(*map(subject.path, paths), **options)
@@ -474,6 +485,9 @@ def deviation(call, before, ours, local, memory):
             return "a missing path is reported first"
         known = local.tree if name == "transaction" else before  # The transaction itself may have written the file.
         if isinstance(ours.error, NotADirectoryError) and any(known.get(one) is not None for path in paths_of(call) for one in parents(f"{path}/")):
+            return "a file is used as a directory"
+        # The file is at a target that the call does not name. Both references fail when they make a directory there.
+        if isinstance(ours.error, NotADirectoryError) and kind_of(local.error) == kind_of(memory.error) == kind_of(FileExistsError()):
             return "a file is used as a directory"
         if isinstance(ours.error, (IsADirectoryError, NotADirectoryError, FileExistsError)) and memory.tree is None:
             return "a path cannot be both a file and a directory"

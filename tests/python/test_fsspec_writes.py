@@ -316,3 +316,11 @@ def test_a_listed_directory_that_moves_to_itself_keeps_its_entries(fs, volume):
     fs.pipe(dict.fromkeys(files, b"data"))
     fs.mv([f"{top}/h", f"{top}/d"], top, recursive=True)
     assert fs.find(top) == files
+
+
+def test_a_removal_with_a_depth_keeps_the_directories_of_deeper_files(fs, v):
+    fs.pipe({f"{v}/top/near": b"1", f"{v}/top/below/far": b"2"})
+    fs.mkdir(f"{v}/top/empty")
+    fs.rm(f"{v}/top", recursive=True, maxdepth=1)
+    assert [path.rsplit("/", 1)[1] for path in fs.ls(f"{v}/top", detail=False)] == ["below"]
+    assert fs.cat_file(f"{v}/top/below/far") == b"2"

@@ -646,7 +646,16 @@ class RemoraFileSystem(AbstractFileSystem):  # type: ignore[misc]  # fsspec has 
             if maxdepth is not None:  # The expansion has followed links to directories.
                 links = {place for place in places if self._type(str(place), follow=False) == "link"}
                 places = [place for place in places if links.isdisjoint(place.parents())]
+            if recursive and maxdepth is not None:
+                places = self._without_occupied(places)
             edits.remove(places, recursive=recursive and maxdepth is None)
+
+    def _without_occupied(self, places: list[Place]) -> list[Place]:
+        """A removal with `maxdepth` keeps each directory that has deeper entries."""
+        directories = [place for place in places if self._type(str(place), follow=False) == "directory"]
+        entries = {self._place(path) for place in directories for path in self.ls(str(place), detail=False)}
+        occupied = {parent for entry in entries.difference(places) for parent in entry.parents()}
+        return [place for place in places if place not in occupied]
 
     def _pair(self, path1: Any, path2: Any, recursive: bool, maxdepth: int | None) -> list[tuple[Place, Place]]:
         sources, targets = _align(path1, path2, self._strip_protocol)

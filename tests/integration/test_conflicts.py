@@ -4,6 +4,8 @@ import glob
 import json
 import os
 import random
+import re
+import shutil
 import sqlite3
 import subprocess
 import unittest
@@ -377,6 +379,67 @@ class Conflicts(TwoMounts):
         top = self.published()
         self.assertEqual((os.listdir(top), sorted(os.listdir(f"{top}/d"))), (["d"], ["study.db", "study.db-wal"]))
         self.assertEqual(rows(f"{top}/d/study.db"), ["one", "two"])
+
+
+@mounts
+class Reports(TwoMounts):
+    """The second node's conflicts arise in a background commit, and nothing is left to commit afterwards."""
+
+    def prepare(self, top):
+        os.mkdir(f"{top}/sub")
+        write(f"{top}/sub/old", b"old")
+
+    def conflict(self, top):
+        """`top` is the second node's directory. It gets a copy, a lost version, and a split directory."""
+        write(f"{top}/early", b"second")
+        self.first.cli("ls", self.volume)  # The clocks count milliseconds.
+        for name in "early", "best", "sub/new":
+            write(f"{self.a}/{name}", b"first")
+        self.first.cli("commit", self.a)
+        write(f"{top}/best", b"second")
+        shutil.rmtree(f"{top}/sub")
+        self.commit(self.second)
+        for event in "version_lost", "unseen_files":
+            remora.wait_for(f"no {event}", lambda event=event: f"{event} volume={self.volume} " in self.second.tail())
+
+    def assert_reported_once(self, said):
+        for warning in rb"d/best was also written elsewhere: ", rb"d/sub was renamed or removed", rb"lost\+found-\S*/d/early":
+            self.assertEqual(len(re.findall(warning, said)), 1, said)
+
+    def run_job(self, code):
+        self.begin(self.prepare)
+        top = f"{self.second.directory}/{self.volume}-job"
+        script = f"echo $$; read -r line; exit {code}"
+        command = self.second.program, "--socket", self.second.socket, "run", "-v", f"{self.volume}:{top}", "--", "sh", "-c", script
+        with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as job:
+            self.conflict(f"/proc/{int(job.stdout.readline())}/root{top}/d")
+            said = job.communicate(b"\n")[1]
+        self.assertEqual(job.returncode, code, said)
+        return said
+
+    def test_the_end_of_a_run_reports_them(self):
+        self.assert_reported_once(self.run_job(0))
+
+    def test_the_end_of_a_failed_run_reports_them(self):
+        self.assert_reported_once(self.run_job(3))
+
+    def test_an_unmount_reports_them(self):
+        self.begin(self.prepare)
+        self.conflict(self.b)
+        self.assert_reported_once(self.second.cli("umount", os.path.dirname(self.b)).stderr)
+
+    def test_an_unmount_reports_the_loss_in_its_own_commit(self):
+        self.begin(self.prepare)
+        write(f"{self.a}/best", b"first")
+        self.first.cli("commit", self.a)
+        write(f"{self.b}/best", b"second")
+        self.assertIn(b"d/best was also written elsewhere: ", self.second.cli("umount", os.path.dirname(self.b)).stderr)
+
+    def test_an_empty_commit_reports_them_and_the_unmount_does_not_repeat_that(self):
+        self.begin(self.prepare)
+        self.conflict(self.b)
+        self.assert_reported_once(self.second.cli("commit", self.b).stderr)
+        self.assertNotIn(b"warning", self.second.cli("umount", os.path.dirname(self.b)).stderr)
 
 
 @mounts

@@ -55,7 +55,7 @@ NEEDS = {method: need for need, methods in (
     (Need.WRITE, """volume.create volume.clone tag.create tag.move tag.delete tag.collect lease.acquire lease.release
                     fs.put fs.stage fs.mkdir fs.link fs.copy fs.write fs.set fs.rename fs.remove fs.restore view.copy view.commit
                     view.commit_if view.group_commit"""),
-    (Need.FOLLOW_UP, "volume.refresh volume.followers tag.followers view.keep view.group_state view.group_leave view.cancel"),
+    (Need.FOLLOW_UP, "volume.refresh volume.followers tag.followers view.keep view.group_state view.group_leave view.cancel view.report"),
     (Need.CACHE, "volume.pin volume.unpin volume.evict"),
     (Need.CLUSTER, "pool.pin pool.unpin"),
     (Need.DESTROY, "volume.free_history volume.set volume.purge"),

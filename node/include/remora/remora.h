@@ -80,6 +80,8 @@ struct remora_commit {
      * were, and those that it has left out. */
     size_t partial_n, omitted_n;
     char **partial, **omitted;
+    size_t copies_n;
+    char **copies; /* in lost+found-…: the view's files that have lost to another writer's */
 };
 /* If the progress callback gives up, CANCELLED means that nothing was committed, and never will be; a commit that was
  * just being decided may succeed all the same. */

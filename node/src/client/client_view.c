@@ -72,6 +72,34 @@ static int read_paths(const struct client_result *result, const char *key, char 
     return client_result_find(result, key, &value) ? client_result_read_strings(&value, ret_paths, ret_n) : 0;
 }
 
+/* Takes the key `copy` of each item of `conflicts`. After an error, the commit owns what was read. */
+static int read_copies(const struct client_result *result, struct remora_commit *commit)
+{
+    struct replica_pack_reader list;
+    size_t n = 0;
+
+    if (!client_result_find(result, "conflicts", &list))
+        return 0;
+    if (replica_pack_read_array(&list, UINT16_MAX, &n) != 0)
+        return REPLICA_E_MALFORMED;
+    commit->copies = calloc(n + 1, sizeof *commit->copies);
+    if (commit->copies == NULL)
+        return REPLICA_E_NOMEM;
+
+    while (commit->copies_n < n) {
+        struct replica_pack_reader value;
+        const char *text;
+        size_t size;
+
+        if (!replica_pack_find(&list, "copy", &value) ||
+            replica_pack_read_str(&value, SIZE_MAX, &text, &size) != 0 || replica_pack_skip(&list) != 0)
+            return REPLICA_E_MALFORMED;
+        if ((commit->copies[commit->copies_n++] = strndup(text, size)) == NULL)
+            return REPLICA_E_NOMEM;
+    }
+    return 0;
+}
+
 int client_view_read_commit(struct remora *remora, const struct client_result *result,
                             struct remora_commit *ret_commit)
 {
@@ -85,7 +113,8 @@ int client_view_read_commit(struct remora *remora, const struct client_result *r
     if (commit.token[0] == '\0' || read_paths(result, "lost", &commit.lost, &commit.lost_n) != 0 ||
         read_paths(result, "unseen", &commit.unseen, &commit.unseen_n) != 0 ||
         read_paths(result, "partial", &commit.partial, &commit.partial_n) != 0 ||
-        read_paths(result, "omitted", &commit.omitted, &commit.omitted_n) != 0) {
+        read_paths(result, "omitted", &commit.omitted, &commit.omitted_n) != 0 ||
+        read_copies(result, &commit) != 0) {
         remora_commit_free(&commit);
         return client_result_malformed(remora, "view.commit");
     }
@@ -164,6 +193,7 @@ void remora_commit_free(struct remora_commit *commit)
     client_result_free_strings(&commit->unseen, &commit->unseen_n);
     client_result_free_strings(&commit->partial, &commit->partial_n);
     client_result_free_strings(&commit->omitted, &commit->omitted_n);
+    client_result_free_strings(&commit->copies, &commit->copies_n);
 }
 
 /* Reload */

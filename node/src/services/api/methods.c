@@ -111,6 +111,7 @@ static const struct api_method METHODS[] = {
     {"view.commit", api_view_commit, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},
     {"view.commit_if", api_view_commit_if, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},
     {"view.copy", api_view_copy, API_ON_NODE, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_ALL},
+    {"view.report", api_view_report, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_READS, API_AUDIT_REFUSALS},
     {"view.cancel", api_view_cancel, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES, API_AUDIT_REFUSALS},
     {"view.group_commit", api_view_group_commit, API_ON_VIEW, NODE_RIGHT_WRITE, false, API_CHANGES,
      API_AUDIT_ALL},

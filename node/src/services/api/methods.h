@@ -158,6 +158,7 @@ void api_view_commit_reply(struct api_call *call, int code, const uint8_t *resul
 void api_view_commit_tell_settling(struct api_call *call);
 void api_view_copy(struct api_call *call);
 void api_view_cancel(struct api_call *call);
+void api_view_report(struct api_call *call);
 
 /* view_group.c */
 void api_view_group_commit(struct api_call *call);

@@ -1,6 +1,7 @@
 /* Mounts: volumes as directories of this machine. */
 #include "services/api/api_internal.h"
 #include "services/api/methods.h"
+#include "services/api/view_copies.h"
 #include "services/api/view_killed.h"
 #include "services/api/volume_origin.h"
 
@@ -12,6 +13,7 @@
 #include "gossip/partial.h"
 #include "replica/origin.h"
 #include "replica/tag.h"
+#include "replica/view_copies.h"
 #include "replica/view_refused.h"
 #include "replica/view_sub.h"
 #include "replica/view_unfinished.h"
@@ -30,6 +32,7 @@ struct mounting {
     struct api_call *call; /* NULL: gone */
     bool is_done;
     bool is_temporary;
+    bool wants_report; /* of mount.remove */
     char path[NODE_MOUNT_PATH_MAX + 1];
     struct replica_id view; /* that is shown there */
     struct api_path sub;
@@ -420,6 +423,17 @@ void api_mount_create(struct api_call *call)
     }
 }
 
+/* The view closes with its mount, so this answer is the last one that can report its conflicts. */
+static void reply_report(struct api_call *call, const struct replica_id *id)
+{
+    struct replica_view *view = replica_view_find(gossip_peer_views(api_peer(call)), id);
+
+    api_view_copies_tell_losses(call, id);
+    if (view != NULL)
+        api_view_copies_pack(&call->result, view, replica_view_copies_tell(view));
+    api_call_reply(call);
+}
+
 static void reply_unmounted(void *context, int code, const char *message)
 {
     struct mounting *mounting = context;
@@ -428,8 +442,21 @@ static void reply_unmounted(void *context, int code, const char *message)
         return;
     if (code != 0)
         api_call_fail(call, code, "%s", message);
+    else if (mounting->wants_report)
+        reply_report(call, &mounting->view);
     else
         api_call_reply_nil(call);
+}
+
+/* device: 0 for any. Returns a zero id if nothing is mounted there. */
+static struct replica_id find_view_at(struct api_call *call, const char *path, uint64_t device)
+{
+    struct node_mount_info info;
+
+    for (size_t cursor = 0; node_mounts_next(node_get_mounts(api_node(call->api)), &cursor, &info);)
+        if (strcmp(info.path, path) == 0 && (device == 0 || info.device == device))
+            return info.view;
+    return (struct replica_id){{0}};
 }
 
 static bool is_listed(struct api_call *call, const char *path)
@@ -471,17 +498,21 @@ void api_mount_remove(struct api_call *call)
     struct replica_view *view;
     struct mounting *mounting;
     uint64_t device = 0;
+    bool wants_report = false;
     bool has_view = api_params_has(call, "view");
     if (has_view && api_params_get_view(call, &view) != 0)
         return;
-    if (API_PARAMS(call, API_UINT("device", &device, UINT64_MAX)) != 0)
+    if (API_PARAMS(call, API_UINT("device", &device, UINT64_MAX), API_BOOL("report", &wants_report)) != 0)
         return;
     mounting = new_mounting(call);
     if (mounting == NULL || (!has_view && !may_remove_path(call, mounting->path)))
         return;
     mounting->is_done = false;
+    mounting->wants_report = wants_report;
     if (has_view)
         mounting->view = replica_view_info(view)->options.id;
+    else
+        mounting->view = find_view_at(call, mounting->path, device);
     node_mounts_remove(mounts, has_view ? NULL : mounting->path, device, &mounting->view, call->timeout_ms,
                        on_mount_progress, reply_unmounted, mounting);
 }

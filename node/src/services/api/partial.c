@@ -21,7 +21,7 @@ static const struct {
     {"mount.remove", NEED_NOTHING}, {"fs.release", NEED_NOTHING},       {"fs.stat", NEED_ENTRY},
     {"fs.list", NEED_PAGE},         {"fs.read", NEED_TARGET},           {"fs.open", NEED_TARGET},
     {"fs.hold", NEED_TARGET},       {"fs.verify", NEED_TARGET},         {"fs.fetch", NEED_TARGET},
-    {"view.times", NEED_NOTHING},
+    {"view.times", NEED_NOTHING},   {"view.report", NEED_NOTHING},
 };
 
 static enum need need_of(const struct api_call *call)

@@ -1,5 +1,5 @@
-/* view.commit, view.commit_if, and view.cancel, which gives one up. view.commit_if is a method of its own, because an
- * older node would ignore new parameters of view.commit.
+/* view.commit, view.commit_if, view.report, and view.cancel, which gives a commit up. view.commit_if is a method of its own,
+ * because an older node would ignore new parameters of view.commit.
  *
  * The peer does all of it (quorum_writer.h). While drafts are being hashed it has nothing to tell; the
  * client is told for it that the call goes on. A commit that finds no space is tried a few more times, because
@@ -302,6 +302,14 @@ void api_view_commit_if(struct api_call *call)
         if (read_conditions(call) == 0)
             API_AWAIT(call, api_task_call(call, commit_view));
     }
+}
+
+/* view.report */
+
+void api_view_report(struct api_call *call)
+{
+    api_view_copies_tell_losses(call, &call->view_id);
+    api_call_reply(call);
 }
 
 /* view.cancel */

@@ -1,6 +1,7 @@
 #include "services/api/view_copies.h"
 
 #include "replica/view_copies.h"
+#include "replica/view_unseen.h"
 
 struct packing {
     struct api_pack *out;
@@ -59,4 +60,19 @@ int api_view_copies_tell(struct api_call *call, struct replica_view *view)
     if (telling.code == 0)
         api_view_copies_pack(&call->result, view, generation);
     return telling.code;
+}
+
+void api_view_copies_tell_losses(struct api_call *call, const struct replica_id *id)
+{
+    struct replica_view *view = replica_view_find(gossip_peer_views(api_peer(call)), id);
+
+    struct replica_buffer *lost = api_pack_value(&call->result, "lost");
+    if (!node_lost_report(api_node(call->api), id, lost))
+        replica_pack_array(lost, 0);
+
+    struct replica_buffer *unseen = api_pack_value(&call->result, "unseen");
+    if (view != NULL)
+        replica_view_unseen_report(view, unseen);
+    else
+        replica_pack_array(unseen, 0);
 }

@@ -123,14 +123,6 @@ void cli_commit_tell(struct cli *cli, const char *what, const struct cli_count *
                      : "");
     cli_lost_tell(cli, commit);
     cli_killed_tell_commit(cli, commit);
-    for (size_t i = 0; i < commit->unseen_n; i++)
-        cli_warn(
-            "%s was renamed or removed by a writer that had not seen another writer's files in it, and those "
-            "stay there; %s",
-            commit->unseen[i],
-            cli_flag(cli, "group") ? "rename or remove a shared directory after the commit, not before it"
-                                   : "run `remora reload` before you rename or remove a shared directory, or "
-                                     "do that after a group commit");
 }
 
 /* `remora commit VOL` takes the only view that there is, and that may be what a failed `remora run` has left: whoever

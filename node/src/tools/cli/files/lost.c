@@ -43,28 +43,75 @@ static void describe(const struct cli_value *version, const char *commit, char r
                  CLI_TIME(cli_value_number(version, "time_ms")));
 }
 
+/* volume: NULL if it is unknown. commit: the id of the caller's own commit, or "". */
+static void tell_version(struct cli *cli, const char *volume, const char *commit, const char *path,
+                         size_t index)
+{
+    struct meeting meeting = {0};
+    char won[VERSION_TEXT], lost[VERSION_TEXT];
+
+    if (volume == NULL || index >= DETAILED_MAX || !find_meeting(cli, volume, path, commit, &meeting)) {
+        cli_warn("%s was also written elsewhere; the version that lost is in the volume's history: "
+                 "`remora log VOL PATH`",
+                 path);
+        cli_value_destroy(&meeting.history);
+        return;
+    }
+
+    describe(meeting.won, commit, won);
+    describe(meeting.lost, commit, lost);
+    cli_warn("%s was also written elsewhere: %s has replaced %s; `remora restore %s %s%s --at "
+             "%s` restores that version",
+             path, won, lost, volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
+             cli_value_label(meeting.lost, "commit"));
+    cli_value_destroy(&meeting.history);
+}
+
+static void tell_split(const struct cli *cli, const char *directory)
+{
+    cli_warn(
+        "%s was renamed or removed by a writer that had not seen another writer's files in it, and those "
+        "stay there; %s",
+        directory,
+        cli_flag(cli, "group") ? "rename or remove a shared directory after the commit, not before it"
+                               : "run `remora reload` before you rename or remove a shared directory, or "
+                                 "do that after a group commit");
+}
+
+static void tell_copy(const char *copy)
+{
+    cli_warn("another writer's version of a file stays in place; yours is /%s", copy);
+}
+
 void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
 {
     struct cli_view_state state;
-    struct meeting meeting = {0};
-    char won[VERSION_TEXT], lost[VERSION_TEXT];
-    bool is_known = commit->lost_n > 0 && cli_view_find(cli, &cli->view, &state) == 0;
-    for (size_t i = 0; i < commit->lost_n; i++) {
-        const char *path = commit->lost[i];
-        if (!is_known || i >= DETAILED_MAX ||
-            !find_meeting(cli, state.volume, path, commit->commit, &meeting)) {
-            cli_warn("%s was also written elsewhere; the version that lost is in the volume's "
-                     "history: "
-                     "`remora log VOL PATH`",
-                     path);
-            continue;
-        }
-        describe(meeting.won, commit->commit, won);
-        describe(meeting.lost, commit->commit, lost);
-        cli_warn("%s was also written elsewhere: %s has replaced %s; `remora restore %s %s%s --at "
-                 "%s` restores that version",
-                 path, won, lost, state.volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
-                 cli_value_label(meeting.lost, "commit"));
-    }
-    cli_value_destroy(&meeting.history);
+    const bool is_known = commit->lost_n > 0 && cli_view_find(cli, &cli->view, &state) == 0;
+
+    for (size_t i = 0; i < commit->lost_n; i++)
+        tell_version(cli, is_known ? state.volume : NULL, commit->commit, commit->lost[i], i);
+    for (size_t i = 0; i < commit->unseen_n; i++)
+        tell_split(cli, commit->unseen[i]);
+
+    /* A run names its copies once, after its last commit (run/conflicts.h). */
+    if (cli->args.verb->run == cli_verb_run)
+        return;
+    for (size_t i = 0; i < commit->copies_n; i++)
+        tell_copy(commit->copies[i]);
+}
+
+void cli_lost_tell_answer(struct cli *cli, const char *volume, const struct cli_value *answer)
+{
+    size_t i = 0;
+
+    CLI_EACH (path, answer, "lost")
+        tell_version(cli, volume, cli_value_text(answer, "commit"), cli_value_text(path, NULL), i++);
+    CLI_EACH (directory, answer, "unseen")
+        tell_split(cli, cli_value_text(directory, NULL));
+}
+
+void cli_lost_tell_copies(const struct cli_value *answer)
+{
+    CLI_EACH (conflict, answer, "conflicts")
+        tell_copy(cli_value_label(conflict, "copy"));
 }

@@ -10,6 +10,7 @@
 #include "fs/mountd/client.h"
 #include "platform/process/mount_table.h"
 #include "replica/plural.h"
+#include "tools/cli/files/lost.h"
 #include "tools/cli/killed.h"
 #include "tools/cli/mount/covered.h"
 #include "tools/cli/mount/dead.h"
@@ -319,12 +320,14 @@ static bool is_visible(const struct cli *cli, const char *path)
     return is_mounted(path) || cli_mount_probe(path, cli->timeout_ms, &view, text, sizeof text) == 0;
 }
 
-/* device: 0 for any mount at the path. Returns 0 or an exit code. */
-static int remove_mount(struct cli *cli, const char *path, dev_t device)
+/* device: 0 for any mount at the path. ret_report, unless NULL, gets the unreported conflicts. Returns 0 or an exit code. */
+static int remove_mount(struct cli *cli, const char *path, dev_t device, struct cli_value **ret_report)
 {
-    return cli_call_method(
-        cli, "mount.remove",
-        FIELDS(field_text("path", path), field_if(device != 0, field_uint("device", device))), NULL);
+    return cli_call_method(cli, "mount.remove",
+                           FIELDS(field_text("path", path),
+                                  field_if(device != 0, field_uint("device", device)),
+                                  field_bool("report", ret_report != NULL)),
+                           ret_report);
 }
 
 /* Whether the node's last error says that it cannot find the mount point. */
@@ -349,7 +352,7 @@ static int create_across_namespaces(struct cli *cli, const struct target *target
     int error = create(cli, target, -1);
     bool is_hidden = error == 0 && !is_visible(cli, target->path);
     bool is_unreachable = needs_root(cli, error) || is_path_error(cli, target, error);
-    if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path, 0) == 0))) {
+    if (geteuid() == 0 && (is_unreachable || (is_hidden && remove_mount(cli, target->path, 0, NULL) == 0))) {
         error = create_as_root(cli, target);
         if (error == REPLICA_E_DENIED) /* Root in a container may lack the capability. */
             error = create(cli, target, -1);
@@ -621,15 +624,21 @@ static int check_supervised(struct cli *cli, const char *path, dev_t *ret_device
 static int remove_mount_and_tell(struct cli *cli, const char *path, dev_t device)
 {
     struct replica_path_set abandoned = {0}, refused = {0}, waiting = {0};
+    struct cli_value *report = NULL;
+    struct cli_view_state state;
 
+    const bool is_known = cli_view_find(cli, &cli->view, &state) == 0;
     cli_killed_list(cli, &cli->view, CLI_KILLED_ABANDONED, &abandoned);
     cli_killed_list(cli, &cli->view, CLI_KILLED_REFUSED, &refused);
     cli_killed_list(cli, &cli->view, CLI_KILLED_WAITING, &waiting);
-    const int code = remove_mount(cli, path, device);
+    const int code = remove_mount(cli, path, device, &report);
     if (code == 0)
         cli_killed_tell_omitted(path, &abandoned, &refused);
     cli_killed_tell_undone(cli, &cli->view, path, &waiting); /* A commit that fails has undone them too. */
+    cli_lost_tell_answer(cli, is_known ? state.volume : NULL, report);
+    cli_lost_tell_copies(report);
 
+    cli_value_destroy(&report);
     replica_path_set_close(&abandoned);
     replica_path_set_close(&refused);
     replica_path_set_close(&waiting);

@@ -1,5 +1,6 @@
 #include "tools/cli/run/conflicts.h"
 
+#include "tools/cli/files/lost.h"
 #include "tools/cli/view.h"
 
 #include <string.h>
@@ -37,6 +38,12 @@ static void check_view(void *context, const struct cli_value *view)
 int conflicts_check(struct cli *cli, const char *volume, const struct remora_view *view)
 {
     struct check check = {.volume = volume, .view = view};
+    struct cli_value *report = NULL;
+
+    /* A run may end without a commit, whose answer would have had the conflicts of the background commits. */
+    (void)cli_call_bare(cli->remora, "view.report", FIELDS(field_id("view", view->id)), -1, &report);
+    cli_lost_tell_answer(cli, volume, report);
+    cli_value_destroy(&report);
 
     (void)cli_view_each(cli, &(struct cli_view_query){0}, check_view, &check);
     return check.code;

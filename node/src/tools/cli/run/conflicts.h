@@ -1,4 +1,4 @@
-/* conflicts: tells the user which files of a run have lost to another writer, and where their copies are. */
+/* conflicts: tells the user about the conflicts of a run: lost versions, split directories, and the copies of files that have lost. */
 #ifndef CLI_RUN_CONFLICTS_H
 #define CLI_RUN_CONFLICTS_H
 

@@ -5,6 +5,7 @@
 #include "client/socket_path.h"
 #include "platform/config/mount_words.h"
 #include "tools/cli/cli.h"
+#include "tools/cli/files/lost.h"
 #include "tools/cli/killed.h"
 #include "tools/cli/mount/group.h"
 #include "tools/cli/mount/mount.h"
@@ -421,6 +422,7 @@ static int publish_leftovers(struct run *run, struct run_place *place)
         cli_warn("%s: the files that were still being saved keep their last version; the unfinished data "
                  "is in %s",
                  place->words.volume, cli_value_text(result, "unfinished"));
+    cli_lost_tell_answer(run->cli, place->words.volume, result);
     place->has_told_aside =
         cli_value_text(result, "set_aside")[0] != '\0' || cli_value_text(result, "unfinished")[0] != '\0';
     cli_value_destroy(&result);
@@ -546,8 +548,12 @@ static int check_refusals(struct run *run, const struct run_place *place)
 
     client_message_set_cause(run->cli->remora, CLIENT_COMMIT_SUCCESS);
     const int error = remora_commit(run->cli->remora, &place->view, &nothing);
-    if (error == 0)
+    if (error == 0) {
+        /* The node reports the conflicts of background commits only once, and this answer has them. */
+        run->cli->view = place->view;
+        cli_lost_tell(run->cli, &nothing);
         remora_commit_free(&nothing);
+    }
     return error == REPLICA_E_STALE || error == REPLICA_E_NOSPACE || error == REPLICA_E_IO
                ? cli_call_fail(run->cli, error, NULL)
                : 0;

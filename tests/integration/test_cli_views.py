@@ -62,13 +62,16 @@ class Views(remora.AloneTest):
         said = self.node.cli("commit", "weights", "--label", label).stderr.decode()
         self.assertRegex(said, r"warning: f was also written elsewhere: the version of this commit has replaced the version of n1 from \d{4}-\d\d-\d\d ")
         self.assertEqual(self.node.cli("cat", "weights", "f").stdout, b"old\n")
-        self.node.cli(*said.split("`remora ")[1].split("`")[0].split())
+        advised = said.split("`remora cat ")[1].split("`")[0].split()
+        self.assertEqual(self.node.cli("cat", *advised).stdout, b"newer")
+        self.assertIn("`restore` instead of `cat` replaces the current one", said)
+        self.node.cli("restore", *advised)
         self.assertEqual(self.node.cli("cat", "weights", "f").stdout, b"newer")
         label = self.fail_run("")
         self.node.cli("put", "-f", "weights", "-", "/f", input=b"newest")
         said = self.node.cli("commit", "weights", "--label", label).stderr.decode()
         self.assertIn("the removal by this commit has replaced the version of n1 from ", said)
-        self.node.cli(*said.split("`remora ")[1].split("`")[0].split())
+        self.node.cli("restore", *said.split("`remora cat ")[1].split("`")[0].split())
         self.assertEqual(self.node.cli("cat", "weights", "f").stdout, b"newest")
 
     def test_a_mount_that_fails_leaves_no_directory(self):

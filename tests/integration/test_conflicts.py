@@ -441,6 +441,19 @@ class Reports(TwoMounts):
         self.assert_reported_once(self.second.cli("commit", self.b).stderr)
         self.assertNotIn(b"warning", self.second.cli("umount", os.path.dirname(self.b)).stderr)
 
+    def test_many_lost_versions_get_a_few_warnings_and_their_number(self):
+        self.begin(lambda top: [write(f"{top}/{i}", b"old") for i in range(30)])
+        for i in range(30):
+            write(f"{self.a}/{i}", b"first")
+        self.first.cli("commit", self.a)
+        for i in range(30):
+            os.remove(f"{self.b}/{i}")
+
+        result = self.second.cli("commit", self.b, "--json")
+        self.assertEqual(len(json.loads(result.stdout)["lost"]), 30)
+        self.assertEqual(result.stderr.count(b"warning:"), 5 + 1, result.stderr)
+        self.assertRegex(result.stderr.decode(), f"30 paths in all .*`remora log {self.volume} --lost`")
+
 
 @mounts
 @needs_previous

@@ -50,7 +50,7 @@ class LostVersions(unittest.TestCase):
         # The next explicit commit reports the loss once, although it has nothing to commit.
         result = self.cache.cli("commit", "v", "--json")
         self.assertEqual(json.loads(result.stdout)["lost"], ["d/result"])
-        self.assertIn(b"remora restore v d/result --at", result.stderr)
+        self.assertIn(b"remora cat v d/result --at", result.stderr)
         self.assertEqual(self.second.commit(view)["lost"], [])
         self.assertEqual(self.conflicts(), [])
 

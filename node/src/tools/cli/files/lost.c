@@ -6,7 +6,7 @@
 #include <string.h>
 
 #define TEXT         256
-#define DETAILED_MAX 100 /* paths whose history is looked at: each is a call */
+#define DETAILED_MAX 5 /* paths that get a warning of their own; `rm -r` can lose thousands */
 
 /* The two versions that met, as items of the path's history. */
 struct meeting {
@@ -43,14 +43,21 @@ static void describe(const struct cli_value *version, const char *commit, char r
                  CLI_TIME(cli_value_number(version, "time_ms")));
 }
 
-/* volume: NULL if it is unknown. commit: the id of the caller's own commit, or "". */
+/* Warns of the path at `index` among n. volume: NULL if it is unknown. commit: the id of the caller's own commit, or "". */
 static void tell_version(struct cli *cli, const char *volume, const char *commit, const char *path,
-                         size_t index)
+                         size_t index, size_t n)
 {
     struct meeting meeting = {0};
     char won[VERSION_TEXT], lost[VERSION_TEXT];
 
-    if (volume == NULL || index >= DETAILED_MAX || !find_meeting(cli, volume, path, commit, &meeting)) {
+    if (index == DETAILED_MAX)
+        cli_warn("%zu paths in all were also written elsewhere; `remora log %s --lost` lists the versions "
+                 "that lost",
+                 n, volume != NULL ? volume : "VOL");
+    if (index >= DETAILED_MAX)
+        return;
+
+    if (volume == NULL || !find_meeting(cli, volume, path, commit, &meeting)) {
         cli_warn("%s was also written elsewhere; the version that lost is in the volume's history: "
                  "`remora log VOL PATH`",
                  path);
@@ -60,10 +67,15 @@ static void tell_version(struct cli *cli, const char *volume, const char *commit
 
     describe(meeting.won, commit, won);
     describe(meeting.lost, commit, lost);
-    cli_warn("%s was also written elsewhere: %s has replaced %s; `remora restore %s %s%s --at "
-             "%s` restores that version",
-             path, won, lost, volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
-             cli_value_label(meeting.lost, "commit"));
+
+    /* A removal has no data to read. Otherwise both versions may have rows that the user needs, so reading comes first. */
+    if (cli_value_bool(meeting.lost, "deleted"))
+        cli_warn("%s was also written elsewhere: %s has replaced %s", path, won, lost);
+    else
+        cli_warn("%s was also written elsewhere: %s has replaced %s; `remora cat %s %s%s --at %s` reads that "
+                 "version for merging, and `restore` instead of `cat` replaces the current one",
+                 path, won, lost, volume, path[0] == '-' ? "/" : "", node_quote_path(path).text,
+                 cli_value_label(meeting.lost, "commit"));
     cli_value_destroy(&meeting.history);
 }
 
@@ -89,7 +101,7 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
     const bool is_known = commit->lost_n > 0 && cli_view_find(cli, &cli->view, &state) == 0;
 
     for (size_t i = 0; i < commit->lost_n; i++)
-        tell_version(cli, is_known ? state.volume : NULL, commit->commit, commit->lost[i], i);
+        tell_version(cli, is_known ? state.volume : NULL, commit->commit, commit->lost[i], i, commit->lost_n);
     for (size_t i = 0; i < commit->unseen_n; i++)
         tell_split(cli, commit->unseen[i]);
 
@@ -102,10 +114,11 @@ void cli_lost_tell(struct cli *cli, const struct remora_commit *commit)
 
 void cli_lost_tell_answer(struct cli *cli, const char *volume, const struct cli_value *answer)
 {
+    const size_t n = cli_value_count(answer, "lost");
     size_t i = 0;
 
     CLI_EACH (path, answer, "lost")
-        tell_version(cli, volume, cli_value_text(answer, "commit"), cli_value_text(path, NULL), i++);
+        tell_version(cli, volume, cli_value_text(answer, "commit"), cli_value_text(path, NULL), i++, n);
     CLI_EACH (directory, answer, "unseen")
         tell_split(cli, cli_value_text(directory, NULL));
 }

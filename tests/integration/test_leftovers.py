@@ -206,6 +206,14 @@ class WithoutKubernetes(unittest.TestCase):
         self.node.start()
         wait_for("nothing is set aside", lambda: self.assert_set_aside() is None)
 
+    def test_status_names_the_directory_until_it_is_removed(self):
+        self.test_the_background_commit_after_a_crash_is_conditional()
+        aside = min(self.voter.cli("ls", "v").stdout.decode().split()).rstrip("/")
+        self.assertIn(f"were moved to {aside}", self.node.cli("status", check=None).stdout.decode())
+
+        self.node.cli("rm", "-r", "v", aside)
+        wait_for("it is still named", lambda: b"conflict" not in self.node.cli("status", check=None).stdout)
+
     def test_a_new_mount_after_a_failed_unmount_shows_the_newer_file(self):
         self.voter.pause()
         with self.node.api() as api:

@@ -3,6 +3,7 @@
 #include "daemon/shell/node_internal.h"
 #include "replica/map_conflict.h"
 #include "replica/view_copies.h"
+#include "replica/view_leftover.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -165,6 +166,34 @@ void node_conflicts_note_copies(struct node *node, const struct replica_id *id)
         noting.volume = gossip_peer_volume(node->peer, &replica_view_info(view)->options.volume);
     if (noting.volume != NULL)
         (void)replica_view_copies_each(view, replica_view_copies_of_last_commit(view), add_copy, &noting);
+}
+
+void node_conflicts_note_leftovers(struct node *node, const struct replica_view *view)
+{
+    const struct replica_view_options *options = &replica_view_info(view)->options;
+    const struct replica_view_leftover *leftover = replica_view_leftover_state(view);
+    const struct replica_volume *volume = gossip_peer_volume(node->peer, &options->volume);
+    const struct replica_path parent = {options->sub.text, leftover->parent_size};
+    const struct replica_path name = {leftover->directory.text, strlen(leftover->directory.text)};
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_path directory;
+
+    /* Without files, there is nothing for the user to compare and delete. */
+    if (volume == NULL || leftover->files_n == 0 || replica_path_join(parent, name, text, &directory) != 0)
+        return;
+
+    struct node_conflict *conflict = calloc(1, sizeof *conflict + directory.size + 1);
+    if (conflict == NULL)
+        return;
+    conflict->copy = memcpy(conflict->path, directory.text, directory.size);
+    conflict->is_leftovers = true;
+    conflict->volume = options->volume;
+    conflict->apply_seq = replica_volume_state(volume)->applied_seq + 1; /* Their commit is still to come. */
+    conflict->time_ms = node_wall_ms();
+    conflict->loser = node->store->id;
+
+    make_room(node, conflict);
+    replica_list_prepend(&node->conflicts, &conflict->link);
 }
 
 /* The list */

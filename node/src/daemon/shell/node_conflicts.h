@@ -5,6 +5,7 @@
  * the conflict here, without a message.
  *
  * A file that this node has committed to lost+found-… instead (replica/view_copies.h) is listed too, until that copy is removed.
+ * So is a directory of leftovers that were set aside.
  *
  * Any other conflict is listed for as long as the history can restore its lost version. A restart forgets the list, but
  * `remora log --lost` still has the versions. Loop only. */
@@ -18,6 +19,7 @@
 #define NODE_CONFLICTS_MAX 1000 /* as many as one commit reports; a further one replaces the oldest */
 
 struct node;
+struct replica_view;
 
 /* The latest conflict at a path. */
 struct node_conflict {
@@ -27,6 +29,7 @@ struct node_conflict {
     uint64_t time_ms;                /* when this node applied that commit */
     struct replica_id lost_commit;   /* that wrote the lost version */
     struct replica_id loser, winner; /* stores */
+    bool is_leftovers;               /* The path and the copy both name the directory that has them. */
     const char *copy;                /* in lost+found-…, or empty; it lies behind the path */
     char path[];
 };
@@ -35,6 +38,8 @@ struct node_conflict {
 void node_conflicts_note(struct node *node, const struct replica_kv_batch *map);
 /* A commit of the view has returned, or the view is about to be closed. */
 void node_conflicts_note_copies(struct node *node, const struct replica_id *view);
+/* The view's leftovers have just been set aside (replica/view_leftover.h). The view is borrowed. */
+void node_conflicts_note_leftovers(struct node *node, const struct replica_view *view);
 /* Returns the list of struct node_conflict, the newest first. It is borrowed until the next step. */
 const struct replica_list *node_conflicts_list(struct node *node);
 void node_conflicts_close(struct node *node);

@@ -19,6 +19,8 @@ static void pack_conflict(struct api_call *call, const struct gossip_volume *vol
     api_pack_store_name(out, "winner", member, &conflict->winner);
     if (conflict->copy[0] != '\0')
         api_pack_cstr(out, "copy", conflict->copy);
+    if (conflict->is_leftovers)
+        api_pack_bool(out, "leftovers", true);
     api_pack_end(out);
 }
 

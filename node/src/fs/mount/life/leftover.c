@@ -1,5 +1,6 @@
 #include "fs/mount/life/leftover.h"
 
+#include "daemon/shell/node_conflicts.h"
 #include "fs/mount/calls/opened.h"
 #include "platform/process/log.h"
 
@@ -111,6 +112,7 @@ void mount_leftover_report(struct node_mounts *mounts)
         struct node_mount *mount = mounts_find_view(mounts, &replica_view_info(view)->options.id);
         mounts->asides++;
         log_aside(mounts, view);
+        node_conflicts_note_leftovers(mounts->node, view);
         if (mount != NULL && mount->state == MOUNT_LIVE && !mount->options.shared)
             mount_refused_note_aside(mount, replica_view_leftover_state(view)->directory.text);
     }

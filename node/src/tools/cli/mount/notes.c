@@ -144,6 +144,11 @@ void cli_notes_conflicts(const struct cli_notes *notes, const struct cli_value *
     if (n > 1)
         snprintf(others, sizeof others, " (and %zu more)", n - 1);
 
+    if (cli_value_bool(newest, "leftovers")) {
+        add_note(notes, "conflict%s, %s: the uncommitted files of a mount that has ended were moved to %s",
+                 others, CLI_TIME(cli_value_number(newest, "time_ms")), cli_value_text(newest, "copy"));
+        return;
+    }
     if (cli_value_text(newest, "copy")[0] != '\0') {
         add_note(notes, "conflict at %s%s, %s: another writer's version stays, and this node's is %s",
                  cli_value_text(newest, "path"), others, CLI_TIME(cli_value_number(newest, "time_ms")),

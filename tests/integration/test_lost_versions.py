@@ -54,6 +54,19 @@ class LostVersions(unittest.TestCase):
         self.assertEqual(self.second.commit(view)["lost"], [])
         self.assertEqual(self.conflicts(), [])
 
+    def test_a_conflict_keeps_its_time_after_a_crash(self):
+        view = self.second.view("v")
+        self.cluster[1].cli("put", "v", "-", "/result", input=b"of the first writer")
+        self.second.write(view, "result", b"of the second writer")
+        self.second.commit(view)
+        (before,) = self.second.call("node.conflicts")["conflicts"]
+
+        self.cache.kill()
+        self.cache.start().wait_cluster()
+        self.cache.cli("ls", "v")
+        with self.cache.api() as api:
+            self.assertIn([conflict["time_ms"] for conflict in api.call("node.conflicts")["conflicts"]], ([], [before["time_ms"]]))
+
 
 if __name__ == "__main__":
     unittest.main()

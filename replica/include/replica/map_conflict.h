@@ -9,6 +9,7 @@ struct replica_map_conflict {
     struct replica_id volume;
     struct replica_path path;        /* borrowed */
     uint64_t apply_seq;              /* of the commit that was applied later */
+    uint64_t time_ms;                /* of the later of the two commits, by its writer's clock */
     struct replica_id lost_commit;   /* that wrote the lost version */
     struct replica_id loser, winner; /* the stores of the two writers */
 };

@@ -62,7 +62,7 @@ static void add_conflict(void *context, const struct replica_map_conflict *found
         return;
     conflict->volume = found->volume;
     conflict->apply_seq = found->apply_seq;
-    conflict->time_ms = node_wall_ms();
+    conflict->time_ms = found->time_ms; /* After a crash, the node applies old commits again. */
     conflict->lost_commit = found->lost_commit;
     conflict->loser = found->loser;
     conflict->winner = found->winner;
@@ -98,6 +98,16 @@ static int read_version(const struct replica_volume *volume, const char *path,
     const struct replica_target_name name = {.path = {path, strlen(path)}};
     return replica_map_get(replica_volume_map(volume), &name, replica_volume_state(volume)->applied_seq,
                            ret_version);
+}
+
+/* A view that is closed after a restart has old copies. A copy that this node has not applied yet is new. */
+static uint64_t time_of_copy(const struct replica_volume *volume, const char *copy)
+{
+    struct replica_version version = {0};
+
+    const uint64_t time_ms = read_version(volume, copy, &version) == 0 ? version.time_ms : node_wall_ms();
+    replica_version_close(&version);
+    return time_ms;
 }
 
 static bool is_listed(const struct node *node, const struct node_conflict *conflict)
@@ -144,7 +154,7 @@ static void add_copy(void *context, const struct replica_view_copy *copy)
     }
 
     conflict->apply_seq = state->applied_seq;
-    conflict->time_ms = node_wall_ms();
+    conflict->time_ms = time_of_copy(noting->volume, conflict->copy);
     conflict->loser = noting->self;
     if (read_version(noting->volume, conflict->path, &winner) == 0)
         conflict->winner = winner.node;

@@ -8,7 +8,8 @@
  * So is a directory of leftovers that were set aside.
  *
  * Any other conflict is listed for as long as the history can restore its lost version. A restart forgets the list, but
- * `remora log --lost` still has the versions. Loop only. */
+ * `remora log --lost` still has the versions. After a crash, the commits that are applied again bring their conflicts back.
+ * Loop only. */
 #ifndef NODE_CONFLICTS_H
 #define NODE_CONFLICTS_H
 
@@ -26,7 +27,7 @@ struct node_conflict {
     struct replica_link link;
     struct replica_id volume;
     uint64_t apply_seq;              /* of the commit that has revealed it */
-    uint64_t time_ms;                /* when this node applied that commit */
+    uint64_t time_ms;                /* of the later commit, by its writer's clock */
     struct replica_id lost_commit;   /* that wrote the lost version */
     struct replica_id loser, winner; /* stores */
     bool is_leftovers;               /* The path and the copy both name the directory that has them. */

@@ -447,14 +447,17 @@ static int report_conflict(void *context, struct replica_path path, const struct
     return 0;
 }
 
+/* Also raises *time_ms to the time of the version. */
 static int read_writer(const struct replica_map *map, const struct replica_target_name *name,
-                       const struct outline *outline, struct replica_id *ret_writer)
+                       const struct outline *outline, uint64_t *time_ms, struct replica_id *ret_writer)
 {
     struct replica_version version = {0};
 
     const int rv = read_version(map, name, outline, &version);
     if (rv == 0)
         *ret_writer = version.node;
+    if (rv == 0 && version.time_ms > *time_ms)
+        *time_ms = version.time_ms;
     replica_version_close(&version);
     return rv;
 }
@@ -488,10 +491,10 @@ static int report_newest_loss(const struct replica_map *map, const struct replic
         return 0;
     conflict->lost_commit = lost->stamp.commit;
 
-    int rv = read_writer(map, name, lost, &conflict->loser);
+    int rv = read_writer(map, name, lost, &conflict->time_ms, &conflict->loser);
     if (rv != 0)
         return rv;
-    rv = read_writer(map, name, lost - 1, &conflict->winner);
+    rv = read_writer(map, name, lost - 1, &conflict->time_ms, &conflict->winner);
     if (rv != 0)
         return rv;
 

@@ -119,7 +119,7 @@ static int find_owner(struct replica_reconciliation *reconciliation, const struc
     return rv;
 }
 
-static struct map_key key_of(const struct replica_view *view, struct replica_path path, bool is_in_place)
+static struct map_key key_of_copy(const struct replica_view *view, struct replica_path path, bool is_in_place)
 {
     struct map_key key;
 
@@ -156,7 +156,7 @@ int view_copies_choose(struct replica_reconciliation *reconciliation, const stru
     if (rv != 0)
         return rv;
 
-    const struct map_key key = key_of(view, path, is_in_place);
+    const struct map_key key = key_of_copy(view, path, is_in_place);
     rv = replica_kv_get(view->views->log, key.bytes, key.size, &value);
     if (rv == 0)
         rv = REPLICA_RECORD_DECODE(value.data, value.size, code_copy, &earlier);
@@ -229,7 +229,7 @@ int view_copies_link(struct replica_reconciliation *reconciliation, struct repli
 {
     const struct replica_view *view = reconciliation->step->view;
     const struct replica_op link = {.path = path, .entry = {.kind = REPLICA_KIND_LINK, .object = *object}};
-    const struct map_key key = key_of(view, path, true /* in place */);
+    const struct map_key key = key_of_copy(view, path, true /* in place */);
     struct view_copy_place place = {.directory =
                                         name_directory(view, replica_table_hash(0, object, sizeof *object))};
 

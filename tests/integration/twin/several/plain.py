@@ -48,6 +48,7 @@ class Plain:
 
         # Where the two orders of concurrent steps differ, a path may have the result of either.
         self.alternatives: dict[str, set[bytes | None]] = collections.defaultdict(set)
+        self.contested: set[str] = set()  # vacant paths from which several mounts have renamed a file
         self.links: dict[str, list[str]] = collections.defaultdict(list)
         self.overwrites: dict[str, set[bytes]] = collections.defaultdict(set)
 
@@ -69,6 +70,7 @@ class Plain:
 
         self.last_writers[path] = writer
         self.alternatives.pop(path, None)
+        self.contested.discard(path)
         self.modes.pop(path, None)
 
     # Steps
@@ -113,6 +115,9 @@ class Plain:
         if self.read(path) == seen:
             self.write(path, None, mount)
             self.alternatives[path] |= self._find_rival_saves(mount, path)
+        elif self.read(path) is None and self.last_writers.get(path) is not mount:
+            # Another mount has renamed the file too. If it renames the file back, this rename may count as the later step.
+            self.contested.add(path)
 
     def fill(self, mount: Mount, path: str, data: bytes) -> None:
         """The step has put a file at a vacant path, but has written nothing. So it replaces nothing."""
@@ -121,7 +126,8 @@ class Plain:
             return
 
         # Another mount's removal or rename may count as the later step.
-        alternatives = self.alternatives[path] | (set() if self.last_writers.get(path, mount) is mount else {None})
+        has_rival = self.last_writers.get(path, mount) is not mount or path in self.contested
+        alternatives = self.alternatives[path] | ({None} if has_rival else set())
         changes.filled.add(path)
         self.write(path, data, mount)
         self.alternatives[path] = alternatives

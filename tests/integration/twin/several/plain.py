@@ -95,6 +95,11 @@ class Plain:
         for name in self.links[path]:
             self.alternatives[name].add(data)
 
+            # The mount's own uncommitted link is the same file, so an explicit commit saves the new data there.
+            if seen is not None and self.waiting[mount].saves.get(name) == seen:
+                self.waiting[mount].saves[name] = data
+                self.saved[mount, name].add(data)
+
     def link(self, mount: Mount, old: str, new: str, data: bytes) -> None:
         self.save(mount, new, None, data)
         self.alternatives[new] |= self._find_rival_saves(mount, old)

@@ -206,9 +206,8 @@ struct replica_view {
     bool may_have_journals;           /* Some record may be that of a database's journal. */
     bool has_diverged;                /* view_diverged.c has records. */
     bool has_copies;                  /* So has view_copies.c. */
-    uint64_t
-        dirty_snapshot; /* Some uncommitted change may be as old as this snapshot. 0: none is older than the view's. */
-    uint64_t told_generation;         /* replica_view_copies_tell */
+    uint64_t dirty_snapshot;  /* the snapshot of uncommitted changes that a reload has kept; 0: none */
+    uint64_t told_generation; /* replica_view_copies_tell */
     char *overwritten[REPLICA_VIEW_OVERWRITTEN_MAX]; /* owned; unused places are NULL, and come last */
     bool closing;
     bool is_snapshot_lost;             /* replica/view_snapshot.h */

@@ -44,10 +44,12 @@ static unsigned commit_files(struct fixture *f, const char *directory, unsigned 
     return f->files_n - n;
 }
 
-static void begin(struct fixture *f, uint64_t cache_bytes)
+static void begin_with(struct fixture *f, uint64_t cache_bytes, bool has_short_history)
 {
     struct world_options options;
     world_options_default(&options);
+    if (has_short_history)
+        options.configure = test_forget_soon;
     options.nodes = 2;
     options.founders = 1;
     test_three_begin(&f->three, &options);
@@ -57,6 +59,11 @@ static void begin(struct fixture *f, uint64_t cache_bytes)
     world_node_crash(f->world, CACHE, true);
     world_node_boot(f->world, CACHE);
     world_run_for(f->world, 3000);
+}
+
+static void begin(struct fixture *f, uint64_t cache_bytes)
+{
+    begin_with(f, cache_bytes, false);
 }
 
 static int ask(struct fixture *f, struct gossip_peer_request request)
@@ -464,6 +471,40 @@ static void pins_do_not_count_toward_a_quota(void **state)
     test_three_end(&f.three);
 }
 
+/* A training job's view is never reloaded, so its overlay still names each checkpoint that it has replaced. */
+static void expired_versions_of_a_view_that_never_reloads_are_evicted(void **state)
+{
+    enum { SAVES = 8, UNCOMMITTED = SAVES };
+    static uint8_t bytes[SIZE];
+    struct fixture f;
+    (void)state;
+    begin_with(&f, 10 * SIZE, true /* short history */);
+
+    for (unsigned i = 0; i <= SAVES; i++) {
+        test_fill(bytes, SIZE, 100 + f.files_n);
+        replica_merkle_content(bytes, SIZE, &f.contents[f.files_n++]);
+        assert_int_equal(world_edit_put(f.world, CACHE, &f.three.views[CACHE], "last.pt", bytes, SIZE), 0);
+        if (i != UNCOMMITTED)
+            assert_int_equal(world_view_commit(f.world, CACHE, &f.three.views[CACHE]), 0);
+    }
+    assert_int_equal(count_stored(&f, 0, SAVES), SAVES);
+
+    /* Another view of the cache reads the files of the voter. */
+    const struct replica_id writer = f.three.views[CACHE];
+    assert_int_equal(world_view_open(f.world, CACHE, &f.three.volume, &f.three.views[CACHE]), 0);
+    for (int i = 0; i < 10; i++) {
+        test_publish(&f.three, 0, "other", "moves the floor");
+        assert_int_equal(world_view_reload(f.world, 0, &f.three.views[0]), 0);
+        assert_int_equal(world_view_reload(f.world, CACHE, &f.three.views[CACHE]), 0);
+        world_run_for(f.world, 3 * TEST_SHORT_MS);
+    }
+
+    read_files(&f, commit_files(&f, "data", 1, 8 * SIZE), 1);
+    assert_int_equal(world_view_commit(f.world, CACHE, &writer), 0);
+    assert_int_equal(count_stored(&f, UNCOMMITTED, 1), 1);
+    test_three_end(&f.three);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -482,6 +523,7 @@ int main(void)
         cmocka_unit_test(an_oversize_file_is_evicted_first),
         cmocka_unit_test(a_long_search_continues_by_itself),
         cmocka_unit_test(pins_do_not_count_toward_a_quota),
+        cmocka_unit_test(expired_versions_of_a_view_that_never_reloads_are_evicted),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -69,13 +69,42 @@ static int find_open(struct search *search, bool *ret_holds)
     return 0;
 }
 
-/* An open file whose version has expired is still a copy of what the voters keep, and may be larger than the cache. */
+/* A view that is not reloaded goes on naming the files that it has committed, so nothing collects them when their versions expire. They
+ * are copies like any other, unless this node is a voter of their volume: it may have yet to apply their commit. */
+static int is_written_copy(const struct search *search, bool *ret_is)
+{
+    const struct gossip_retention *retention = search->retention;
+
+    int rv = replica_view_table_refers(retention->views, NULL, search->content, ret_is);
+    for (size_t i = 0; i < retention->table->n && rv == 0 && *ret_is; i++) {
+        const struct replica_id *volume = &retention->table->items[i]->id;
+        bool is_of_volume = false;
+
+        if (gossip_control_has_seat(retention->control, volume, &retention->self))
+            rv = replica_view_table_refers(retention->views, volume, search->content, &is_of_volume);
+        *ret_is = !is_of_volume;
+    }
+    return rv;
+}
+
 static int find_unversioned(struct search *search, bool *ret_holds)
 {
-    const int rv = find_version(search, ret_holds);
-    *ret_holds = !*ret_holds && !replica_contents_origin_is(search->content) &&
-                 (!retention_opened_is_copy(search->retention, search->content) ||
-                  retention_leased_files_find(search->retention, NULL, search->content) != NULL);
+    const struct gossip_retention *retention = search->retention;
+    bool is_versioned = false, is_copy = false;
+
+    int rv = find_version(search, &is_versioned);
+    *ret_holds = !is_versioned && !replica_contents_origin_is(search->content);
+    if (rv != 0 || !*ret_holds || retention_leased_files_find(retention, NULL, search->content) != NULL)
+        return rv;
+
+    /* An open file may be larger than the cache, but it is a copy only while a voter keeps its data. For a view's file that is not
+     * committed yet, UNCOMMITTED holds. */
+    if (retention_opened_is_copy(retention, search->content))
+        is_copy = true;
+    else if (!retention_opened_has(retention, search->content))
+        rv = is_written_copy(search, &is_copy);
+
+    *ret_holds = !is_copy;
     return rv;
 }
 

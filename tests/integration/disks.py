@@ -118,7 +118,9 @@ class Disk:
             os.unlink(os.path.join(node.data, "RESERVE"))
             self.fill()
             node.resume()
-        remora.wait_for(node.tail, lambda: "store_failed" in node.tail())
+
+        # An idle node may write only small records, which still fit. Opening a view writes a larger one.
+        self.fill_until_fails(node)
 
     def leave(self, mib):
         """So much is free again, but for what the node takes meanwhile."""

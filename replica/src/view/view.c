@@ -467,6 +467,9 @@ int replica_view_reload(struct replica_view *view, uint64_t snapshot, const stru
         replica_view_leftover_save(view, log);
         view_void_begin_search(view);
     }
+
+    /* A program has made the uncommitted changes without knowing the new snapshot. Their commit has to
+     * judge them by the old one (view_stranded.c). */
     if (view->info.dirty == 0 && view->info.commit == REPLICA_COMMIT_NONE)
         view->dirty_snapshot = 0;
     else if (view->dirty_snapshot == 0)

@@ -95,6 +95,8 @@ static int note_ours(struct replica_reconciliation *reconciliation, const struct
     if (object == NULL)
         return REPLICA_E_NOMEM;
 
+    /* A published link keeps the data, and so does a detached op or a copy. A write to the object alone
+     * depends on the volume's names. */
     if (is_dropped)
         object->has_outlived = true;
     else if (ends_object || sides->op.target == REPLICA_TARGET_PATH || !view_verdict_keeps_op(ruling.verdict))
@@ -147,6 +149,8 @@ static int copy_if_removed_before_write(void *context, const struct replica_targ
         return 0;
 
     int rv = view_sides_read_earlier(reconciliation, name, lost_seq, &removal);
+
+    /* If the clocks are in doubt, a needless copy is better than a lost write. */
     const bool is_earlier =
         removal.tombstone && (removal.written_ms < search->written_ms || !reconciliation->trusts_clock);
 

@@ -132,6 +132,20 @@ class DirectoryTimes(unittest.TestCase):
         self.run_beside_a_local_directory(top, lambda: None)
         self.assert_same_in_new_mounts(top)
 
+    def test_a_shared_mount_keeps_the_time_of_a_directory_that_it_renames(self) -> None:
+        """A node applies a large commit in several steps, so the mount's snapshot gets this rename only after it has returned."""
+        with self.voter.api() as api:
+            view = api.view(self.volume)
+            for part in range(5):
+                api.call("fs.put", view=view, parents=True, entries=[{"path": f"run/{part}-{i}", "kind": "file", "data": b""} for i in range(1000)])
+            api.commit(view)
+        top = self.mount(self.cache, "--shared")
+        os.utime(top / "run", ns=(OLD_NS, OLD_NS))
+
+        (top / "run").rename(top / "done")
+        (top / "later").mkdir()
+        self.assertEqual(mtimes(top)["done"], OLD_NS)
+
     def test_all_mounts_show_the_writers_times(self) -> None:
         top = self.mount(self.cache, "--commit", "manual")
         readers = [self.mount(self.voter, "--follow"), self.mount(self.voter, "--shared")]

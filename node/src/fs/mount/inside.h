@@ -105,6 +105,7 @@ struct mount_shared {
     bool is_sweeping;
     bool is_snapshot_lost;        /* in the last picture */
     struct mount_walks *walks;    /* shared_walk.c; any thread */
+    struct replica_set own_commits; /* the ids of those that the picture's snapshot may lack */
     struct replica_id unfollowed; /* the last commit of a change with an unknown outcome */
 };
 

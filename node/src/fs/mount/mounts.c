@@ -86,6 +86,7 @@ void mounts_let_go(struct node_mount *mount)
     mount_shared_files_close(mount);
     mount_shared_pages_close(mount);
     mount_shared_dentries_close(mount);
+    replica_set_close(&mount->shared.own_commits);
     free(mount->shared.recent);
     free(mount->shared.walks);
     replica_buffer_close(&mount->cache.pending);

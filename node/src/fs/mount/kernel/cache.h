@@ -63,6 +63,7 @@ struct mount_reload_visitor {
     int (*visit)(void *context, const struct replica_op *op);
     void *context;
     uint64_t visited; /* Commits up to this apply_seq are skipped. */
+    struct replica_id commit; /* that has the op; set for each visit */
 };
 bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,
                           struct mount_reload_visitor *visitor);

@@ -135,12 +135,17 @@ static int read_op(void *context, const struct replica_op *op)
     if (!op->tombstone && !replica_stamp_is_zero(&op->base))
         return 0;
 
-    /* This mount has shown a file of its own since the creation, before the commit. */
-    struct mount_inode *known = op->tombstone ? NULL : mount_inodes_find(&news->mount->inodes, path);
-    mount_inodes_names_reloaded(&news->mount->inodes, &path, known == NULL);
-    if (known != NULL)
-        mount_inodes_leave(&news->mount->inodes, known);
+    /* The mount has shown its own changes with their times already. Its snapshot can get them later. */
+    const bool is_own = replica_set_find(&news->mount->shared.own_commits, &news->visitor.commit) != NULL;
+    mount_inodes_names_reloaded(&news->mount->inodes, &path, !is_own);
     return 0;
+}
+
+/* Without memory, the commit counts as another writer's, which only advances the mtime of its directories. */
+static void note_own_commit(struct node_mount *mount, const struct replica_view_info *info)
+{
+    if (info->commit != REPLICA_COMMIT_NONE)
+        (void)REPLICA_SET_ADD(&mount->shared.own_commits, struct replica_id, &info->commit_id);
 }
 
 void mount_shared_stepped(struct node_mount *mount)
@@ -149,11 +154,20 @@ void mount_shared_stepped(struct node_mount *mount)
     struct news news = {.visitor = {.visit = read_op, .context = &news}, .mount = mount};
     if (view == NULL)
         return;
+
+    const struct replica_view_info *info = replica_view_info(view);
     mount_shared_writes_watch(mount->mounts);
     mount_shared_change_stepped(mount, view);
+    note_own_commit(mount, info);
     if (replica_view_shared_is_tentative(view))
         return;
-    if (!mount_reload_each_op(mount, replica_view_info(view)->options.snapshot, &news.visitor))
+
+    if (!mount_reload_each_op(mount, info->options.snapshot, &news.visitor))
         mount_inodes_names_reloaded(&mount->inodes, NULL, true);
     (void)mount_picture_publish(mount);
+
+    if (info->own.n == 0) {
+        replica_set_close(&mount->shared.own_commits);
+        note_own_commit(mount, info);
+    }
 }

@@ -100,6 +100,7 @@ static int visit_commit(const struct node_mount *mount, uint64_t apply_seq, uint
         rv = REPLICA_E_TOOBIG;
     if (rv == 0) {
         *ops_left -= delta.op_count;
+        visitor->commit = delta.commit;
         rv = replica_delta_ops(&delta, node_get_contents(mount->node), &ops, &list, &n);
     }
     if (rv == 0)

@@ -90,6 +90,43 @@ class Conflicts(TwoMounts):
         self.assertEqual({read(f"{top}/{name}") for name in ("linked", "moved", "renamed/file")}, {b"step 100" * 99})
         self.assertEqual(os.stat(f"{top}/chmod").st_mode & 0o777, 0o600)
 
+    def run_in_both(self, first, second):
+        """Each line of `second` gets a background commit, except the last one, whose commit is explicit."""
+        subprocess.run(first, shell=True, cwd=self.a, check=True)
+        self.commit(self.first)
+        for line in second.splitlines():
+            self.commit(self.second)
+            subprocess.run(line, shell=True, cwd=self.b, check=True)
+        self.assertEqual(self.second.cli("commit", "-q", self.b).stderr, b"")
+
+        self.first.cli("reload", self.a)
+
+    def test_a_stale_mount_opens_nothing_that_another_has_closed(self):
+        names = "mv", "ln", "overwritten", "replaced", "sub/file"
+        self.begin(lambda top: (os.mkdir(f"{top}/sub"), [write(f"{top}/{name}", name.encode()) for name in names]))
+        self.run_in_both("umask 022; chmod -R go= *; chown 7 mv; mkdir -m 700 both",
+                         "umask 022; mv mv a; mv a moved; ln ln linked; echo new > overwritten; echo new > t; mv t replaced; mv sub renamed; mkdir -p both")
+
+        modes = {"moved": 0o600, "ln": 0o600, "linked": 0o600, "overwritten": 0o600, "replaced": 0o644, "renamed": 0o700, "renamed/file": 0o600, "both": 0o700}
+        self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in modes}, modes)
+        self.assertEqual(os.stat(f"{self.a}/moved").st_uid, 7)
+
+    def test_appends_merge_in_a_file_that_was_renamed_away_and_back(self):
+        names = "hops", "commit", "linked", "late"
+        self.begin(lambda top: [write(f"{top}/{name}", b"head\n") for name in names])
+        self.run_in_both("for name in *; do echo first >> $name; done",
+                         "echo second >> commit; mv commit a; mv late b\n"
+                         "mv a commit; mv b late; echo second >> late\n"
+                         "echo second >> hops; mv hops a; mv a b; mv b hops; echo second >> linked; ln linked other; mv linked a; mv a b; mv b linked")
+
+        self.assertEqual({name: read(f"{self.a}/{name}") for name in names}, dict.fromkeys(names, b"head\nfirst\nsecond\n"))
+
+    def test_an_explicit_commit_reports_no_version_whose_data_is_kept(self):
+        self.begin(lambda top: [write(f"{top}/{name}", name.encode()) for name in ("removed", "equal")])
+        self.run_in_both("ln removed kept; echo same > equal", "rm removed; echo same > equal")
+
+        self.assertEqual({name: read(f"{self.a}/{name}") for name in os.listdir(self.a)}, {"kept": b"removed", "equal": b"same\n"})
+
     def test_a_save_counts_for_the_hard_link_through_which_it_was_opened(self):
         def link(top):
             for name in "early", "late":

@@ -210,6 +210,139 @@ static void a_commit_around_a_graft_back_loses_no_file(void **state)
     }
 }
 
+static void rename_file(const char *from, const char *to)
+{
+    edit(STALE, rename_by_name, (struct change){.path = from, .to = to});
+}
+
+static void another_writers_mode_follows_a_rename(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 32; i++) {
+        const bool is_whole = i & 1, is_explicit = i & 2, has_appended = i & 4, reloads = i & 8,
+                   commits = i & 16;
+        begin("run/key", "secret\n");
+        edit(OTHER, set_mode, (struct change){.path = "run/key", .mode = 0600});
+        edit(OTHER, set_mode, (struct change){.path = "run", .mode = 0700});
+        commit(OTHER);
+
+        edit(STALE, is_whole ? rename_whole : rename_by_name, (struct change){.path = "run", .to = "away"});
+        if (commits)
+            commit(STALE);
+        if (reloads)
+            reload(STALE);
+        edit(STALE, is_whole ? rename_whole : rename_by_name, (struct change){.path = "away", .to = "done"});
+        rename_file("done/key", "done/kept");
+        if (has_appended)
+            append(STALE, "done/kept", "more\n");
+        commit_with(STALE, is_explicit ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER);
+
+        see("done/kept", has_appended ? "secret\nmore\n" : "secret\n");
+        assert_int_equal(mode_of("done/kept"), 0600);
+        assert_int_equal(mode_of("done"), 0700);
+        assert_int_equal(mode_of("run"), 0);
+        assert_int_equal(lost_versions(), 0);
+        end();
+    }
+}
+
+static void another_writers_mode_survives_links_and_overwrites(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 4; i++) {
+        const enum replica_commit_cause cause = i & 1 ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER;
+        const bool is_linked = i & 2;
+        begin("key", "secret");
+        edit(OTHER, set_mode, (struct change){.path = "key", .mode = 0600});
+        commit(OTHER);
+
+        if (is_linked)
+            edit(STALE, link_path, (struct change){.path = "key", .to = "link"});
+        for (int saves = 0; saves < 3; saves++) {
+            if (saves > 0)
+                save(STALE, "key", saves == 1 ? "new secret" : "newer secret");
+            commit_with(STALE, cause);
+            assert_int_equal(mode_of("key"), 0600);
+            assert_int_equal(mode_of("link"), is_linked ? 0600 : 0);
+        }
+        see("key", "newer secret");
+        end();
+    }
+}
+
+static void a_rotated_log_loses_the_permissions_that_another_writer_has_withdrawn(void **state)
+{
+    (void)state;
+    begin("log", "one\n");
+    edit(OTHER, set_mode, (struct change){.path = "log", .mode = 0700});
+    append(OTHER, "log", "two\n");
+    commit(OTHER);
+
+    rename_file("log", "log.1");
+    commit(STALE);
+
+    see("log", "one\ntwo\n");
+    see("log.1", "one\n");
+    assert_int_equal(mode_of("log.1"), 0600);
+    end();
+}
+
+/* Each bit of `i` chooses a step's way: the file or its directory moves, by name or by a graft, and with or without a commit. */
+static void an_append_merges_however_its_file_has_gone_away_and_back(void **state)
+{
+    static const struct change WAYS[][3] = {
+        {{.path = "run/log", .to = "run/a"},
+         {.path = "run/a", .to = "run/b"},
+         {.path = "run/b", .to = "run/log"}},
+        {{.path = "run", .to = "a"}, {.path = "a", .to = "b"}, {.path = "b", .to = "run"}}};
+    (void)state;
+
+    for (unsigned i = 0; i < 256; i++) {
+        const bool is_directory = i & 1, appends_again = i & 2;
+        const unsigned commits = i >> 2 & 7, grafts = i >> 5;
+        if (grafts != 0 && !is_directory)
+            continue;
+
+        begin("run/log", "head\n");
+        append(OTHER, "run/log", "theirs\n");
+        commit(OTHER);
+
+        append(STALE, "run/log", "ours\n");
+        for (unsigned step = 0; step < 3; step++) {
+            if (commits >> step & 1)
+                commit(STALE);
+            edit(STALE, grafts >> step & 1 ? rename_whole : rename_by_name, WAYS[is_directory][step]);
+        }
+
+        if (appends_again)
+            append(STALE, "run/log", "again\n");
+        commit(STALE);
+
+        see("run/log", appends_again ? "head\ntheirs\nours\nagain\n" : "head\ntheirs\nours\n");
+        assert_int_equal(copies_of(STALE).n, 0);
+        assert_int_equal(lost_versions(), 0);
+        end();
+    }
+}
+
+/* Their append has begun the removed path again, so their file lacks the old lines. */
+static void a_file_that_returns_to_a_taken_path_is_kept(void **state)
+{
+    (void)state;
+    begin("log", "head\n");
+    rename_file("log", "away");
+    commit(STALE);
+    append(OTHER, "log", "theirs\n");
+    commit(OTHER);
+
+    rename_file("away", "log");
+    commit(STALE);
+
+    see("log", "theirs\n");
+    see_copy("", "head\n", false);
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -220,6 +353,11 @@ int main(void)
         cmocka_unit_test(a_commit_during_a_rename_back_loses_no_file),
         cmocka_unit_test(a_change_after_a_graft_back_is_no_save),
         cmocka_unit_test(a_commit_around_a_graft_back_loses_no_file),
+        cmocka_unit_test(another_writers_mode_follows_a_rename),
+        cmocka_unit_test(another_writers_mode_survives_links_and_overwrites),
+        cmocka_unit_test(a_rotated_log_loses_the_permissions_that_another_writer_has_withdrawn),
+        cmocka_unit_test(an_append_merges_however_its_file_has_gone_away_and_back),
+        cmocka_unit_test(a_file_that_returns_to_a_taken_path_is_kept),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

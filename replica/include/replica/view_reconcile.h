@@ -10,6 +10,8 @@
  *   appended text                      their file, followed by our text
  *   changed data in place              only a copy
  *
+ * Attributes that they have changed also reach our overwrite of that file, and its new name.
+ *
  * A database and its journals count as one file that is changed in place.
  *
  * The view itself never changes, so its programs keep their files. It remembers where it has *diverged* from what it has committed.

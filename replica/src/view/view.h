@@ -416,6 +416,9 @@ static inline bool view_origin_is_set(const struct view_origin *origin)
 /* Finds the origin for a record that is written over the given one. */
 int view_origin_of_edit(struct replica_view *view, struct replica_path path, const struct view_record *record,
                         struct view_origin_copy *ret_copy);
+/* Finds the origin of what the frozen commit has at a target. Errors: NOTFOUND. */
+int view_origin_of_commit(struct replica_view *view, const struct replica_target_name *name,
+                          struct view_origin_copy *ret_copy);
 /* Finds the origin for a record that takes over the file at `from`. */
 int view_origin_of_move(struct replica_view *view, struct replica_path from,
                         struct view_origin_copy *ret_copy);
@@ -660,6 +663,8 @@ bool view_own_cover(struct view_commit *own, size_t *n, uint64_t *floor,
 int view_own_load(struct replica_view *view);
 /* The stamp under which a committed generation was published; zero if a snapshot covers it. */
 int view_own_stamp(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp);
+/* The same for the whole commit, which is zeroed if there is none. */
+int view_own_find(const struct replica_view *view, uint64_t generation, struct view_commit *ret_commit);
 /* The version that a record replaces, by its stamp; zero if there is none. The record must not depend on
  * one that is dirty. Errors: CORRUPT, IO, NOMEM. */
 int view_own_base(const struct replica_view *view, const struct view_record *record,

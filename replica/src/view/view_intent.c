@@ -34,8 +34,8 @@ static bool is_edit(const struct replica_view *view, const struct view_intent_ch
            record->entry.kind == REPLICA_KIND_LINK;
 }
 
-/* Whether uncommitted renames have brought the entry back to where it was. The commit finds other returns (view_sides.c), but it
- * cannot once the file has been changed. After an error, the file is not known to have returned. */
+/* Whether uncommitted renames have brought the entry back to where it was. The commit finds returns across
+ * commits (view_return.c). After an error, the file is not known to have returned. */
 static bool has_returned(struct replica_view *view, const struct replica_target_name *name,
                          const struct replica_entry *entry)
 {
@@ -45,7 +45,7 @@ static bool has_returned(struct replica_view *view, const struct replica_target_
 
     view_lookup_past(view, view->generations.dirty_low - 1, &past);
     const bool is_same = view_record_merged(&past, name, &before, &is_overlaid) == 0 &&
-                         view_sides_has_returned(entry, &before);
+                         view_return_is_same(entry, view_sides_entry(&before));
     replica_version_close(&before);
     return is_same;
 }
@@ -63,49 +63,32 @@ static bool undoes_uncommitted_rename(struct replica_view *view, const struct vi
     return has_returned(view, change->name, change->entry);
 }
 
-/* Whether a file comes straight back with the uncommitted edit, append or first link that it had when it left. After an error, it is not known to. */
-static bool returns_with_change(struct replica_view *view, const struct view_intent_change *change,
-                                const struct view_record *record)
-{
-    const struct view_record *departure = change->beneath;
-    const struct replica_target_name from = view_name_of(change->from);
-    struct view_record source = {0};
-
-    const bool is_file = record->entry.kind == REPLICA_KIND_FILE || record->entry.kind == REPLICA_KIND_LINK;
-    if (!is_file || departure == NULL || !departure->tombstone ||
-        departure->generation < view->generations.dirty_low ||
-        !entry_intent_continues(&departure->trace.intent))
-        return false;
-
-    /* A newer draft was begun while the file was away, and may be a save. */
-    if (view_trace_draft(record) > departure->trace.order)
-        return false;
-
-    const bool is_uncommitted =
-        view_record_find(view, &from, &source) == 0 && source.generation >= view->generations.dirty_low;
-    const struct replica_path left = source.trace.from, path = change->name->path;
-    const bool returns =
-        is_uncommitted && replica_bytes_compare(left.text, left.size, path.text, path.size) == 0;
-    view_record_close(&source);
-    return returns;
-}
-
 /* A rename saves its target, unless it brings back what was there. */
 static void set_intent_of_rename(struct replica_view *view, const struct view_intent_change *change,
                                  struct view_record *record)
 {
+    const struct view_record *beneath = change->beneath;
     struct entry_intent *intent = &record->trace.intent;
-    const bool is_draft = view_record_is_draft(record);
+    struct view_record left = {0};
 
-    if (!is_draft && undoes_uncommitted_rename(view, change)) {
-        *intent = change->beneath->trace.intent;
+    /* After an error, the file is not known to have returned. */
+    const bool has_left =
+        beneath != NULL && beneath->tombstone &&
+        view_return_find_left(view, change->name, beneath->generation, &record->entry, &left) == 0;
+
+    if (has_left && left.generation >= view->generations.dirty_low) {
+        /* The file comes back with the uncommitted change that it had. */
+        *intent = left.trace.intent;
+    } else if (!view_record_is_draft(record) && undoes_uncommitted_rename(view, change)) {
+        if (!beneath->derived)
+            *intent = beneath->trace.intent;
         intent->kind = ENTRY_EDIT;
-    } else if (returns_with_change(view, change, record)) {
-        *intent = change->beneath->trace.intent;
-    } else if (!is_draft) {
-        /* The commit finds out whether it had left in an earlier one. A draft is this view's own write, wherever it goes. */
+    } else if (has_left || !view_record_is_draft(record)) {
+        /* The commit finds out whether it had left in an earlier one. Any other draft is this view's own write, wherever it goes. */
         intent->kind = ENTRY_MOVE;
     }
+
+    view_record_close(&left);
 }
 
 /* The intent of the uncommitted change that an edit continues. A derived record has none, but stands for a rename. */
@@ -118,8 +101,17 @@ static struct entry_intent intent_beneath(struct replica_view *view, const struc
         return beneath->trace.intent;
 
     /* A directory on its way would read the past for each of its tombstones, which need no such difference. */
-    if (change->continues && has_returned(view, change->name, &beneath->entry))
+    if (!change->continues)
+        return intent;
+
+    struct view_record left = {0};
+    if (view_return_find_left(view, change->name, beneath->generation, &beneath->entry, &left) == 0 &&
+        left.generation >= view->generations.dirty_low)
+        intent = left.trace.intent;
+    else if (has_returned(view, change->name, &beneath->entry))
         intent.kind = ENTRY_EDIT;
+
+    view_record_close(&left);
     return intent;
 }
 
@@ -134,7 +126,11 @@ void view_intent_set(struct replica_view *view, const struct view_intent_change 
         view->may_have_journals = true;
 
     *intent = (struct entry_intent){.kind = ENTRY_SAVE, .written_ms = view->views->wall_ms, .is_own = true};
-    intent->follows_commit = is_over_dirty ? beneath->trace.intent.follows_commit : beneath != NULL;
+
+    /* A graft does not say what it has covered, so that may be a commit. */
+    intent->follows_commit = beneath != NULL;
+    if (is_over_dirty && !beneath->derived)
+        intent->follows_commit = beneath->trace.intent.follows_commit;
 
     /* The first hard link moves a file's data into a new object, and writes none. */
     if (change->from.size > 0 && change->name->target == REPLICA_TARGET_OBJECT) {
@@ -372,6 +368,8 @@ int view_intent_of_commit(struct replica_view *view, const struct replica_target
     *ret_intent = record.trace.intent;
     if (rv == REPLICA_E_NOTFOUND || (rv == 0 && record.derived))
         *ret_intent = intent_of_graft(view, name->path, rv != 0 || record.tombstone);
+
+    ret_intent->is_moved = rv == 0 && (record.derived || record.origin.path.size > 0);
 
     older.generation = record.generation;
     older.base_generation = record.base_generation;

@@ -1,6 +1,7 @@
-/* Origins: which committed file an uncommitted record has its data from, if that file had another name.
+/* Origins: which committed file or directory an uncommitted record continues, if that had another name.
  *
- * After a rename and an edit, neither the name nor the data of a record tell that. A purge needs to know. */
+ * After a rename and an edit, neither the name nor the data of a record tell that. A purge needs to know, and so does a commit
+ * (view_attributes.c). */
 #include "view/view.h"
 
 #include "replica/error.h"
@@ -93,6 +94,21 @@ int view_origin_of_move(struct replica_view *view, struct replica_path from,
     }
     if (!view_origin_is_set(&ret_copy->origin))
         ret_copy->origin.hlc = VIEW_ORIGIN_NEW;
+    view_record_close(&record);
+    return rv;
+}
+
+int view_origin_of_commit(struct replica_view *view, const struct replica_target_name *name,
+                          struct view_origin_copy *ret_copy)
+{
+    struct view_record record = {0};
+    struct replica_view past;
+
+    view_lookup_past(view, view->frozen.high, &past);
+    int rv = view_record_find(&past, name, &record);
+    if (rv == 0)
+        rv = view_origin_of_edit(&past, name->path, &record, ret_copy);
+
     view_record_close(&record);
     return rv;
 }

@@ -100,7 +100,7 @@ int view_own_load(struct replica_view *view)
 }
 
 /* … of a commit that is not held in memory any more. */
-static int find_older(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp)
+static int find_older(const struct replica_view *view, uint64_t generation, struct view_commit *ret_commit)
 {
     struct view_commit commit;
     struct map_key key;
@@ -109,23 +109,32 @@ static int find_older(const struct replica_view *view, uint64_t generation, stru
     if (replica_scan_next(&scan)) {
         scan.rv = REPLICA_RECORD_DECODE(scan.value, scan.value_n, code_own_record, &commit);
         if (scan.rv == 0 && generation <= commit.high)
-            *ret_stamp = commit.stamp;
+            *ret_commit = commit;
     }
     return replica_scan_end(&scan);
 }
 
-int view_own_stamp(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp)
+int view_own_find(const struct replica_view *view, uint64_t generation, struct view_commit *ret_commit)
 {
-    memset(ret_stamp, 0, sizeof *ret_stamp);
+    *ret_commit = (struct view_commit){0};
     for (size_t i = 0; i < view->own_n; i++)
         if (generation >= view->own[i].low && generation <= view->own[i].high) {
-            *ret_stamp = view->own[i].stamp;
+            *ret_commit = view->own[i];
             return 0;
         }
     return generation <= view->generations.floor ||
                    (view->own_n == VIEW_OWN_MAX && generation < view->own[0].low)
-               ? find_older(view, generation, ret_stamp)
+               ? find_older(view, generation, ret_commit)
                : 0;
+}
+
+int view_own_stamp(const struct replica_view *view, uint64_t generation, struct replica_stamp *ret_stamp)
+{
+    struct view_commit commit;
+
+    const int rv = view_own_find(view, generation, &commit);
+    *ret_stamp = commit.stamp;
+    return rv;
 }
 
 int view_own_base(const struct replica_view *view, const struct view_record *record,

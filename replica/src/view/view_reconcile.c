@@ -291,13 +291,15 @@ static int merge_entry(struct replica_reconciliation *reconciliation, const stru
     return 0;
 }
 
-/* Errors: also those of join_appends, after which it can be repeated. */
+/* source: as for view_attributes_inherit. Errors: also those of join_appends, after which it can be repeated. */
 static int carry_out(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
-                     struct view_ruling ruling)
+                     struct view_sides *source, struct view_ruling ruling)
 {
     struct replica_op op = sides->op;
 
     int rv = merge_entry(reconciliation, sides, &ruling.verdict, &op);
+    if (rv == 0 && !op.tombstone && view_verdict_keeps_op(ruling.verdict))
+        rv = view_attributes_inherit(reconciliation, sides, source, &op.entry);
     if (rv == 0)
         rv = view_stranded_note(reconciliation, sides, ruling);
     if (rv != 0)
@@ -330,7 +332,7 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
 
 /* The list */
 
-/* Most commits are explicit, and only save files. Their ops stand whatever the volume has. */
+/* Most commits are explicit, and only create files. Their ops stand whatever the volume has. */
 static bool needs_comparison(const struct replica_reconciliation *reconciliation,
                              const struct view_sides *sides)
 {
@@ -339,6 +341,10 @@ static bool needs_comparison(const struct replica_reconciliation *reconciliation
     if (reconciliation->policy != REPLICA_RECONCILE_OVERRIDE || reconciliation->result.needs_conditions)
         return true;
     if (view->has_diverged && sides->intent.follows_commit)
+        return true;
+
+    /* Another writer may have changed its attributes. */
+    if (!replica_stamp_is_zero(&sides->op.base) || sides->op.entry.kind == REPLICA_KIND_DIRECTORY)
         return true;
     return sides->intent.kind != ENTRY_SAVE || view_database_may_have(view, &sides->op);
 }
@@ -356,20 +362,19 @@ static int compare_op(struct replica_reconciliation *reconciliation, struct view
 
     if (ruling.needs_conditions && !REPLICA_MUTANT(CONFLICT_WITHOUT_CONDITIONS))
         reconciliation->result.needs_conditions = true;
-    return carry_out(reconciliation, sides, ruling);
+
+    struct view_sides source = {0};
+    rv = carry_out(reconciliation, sides, &source, ruling);
+    view_sides_close(&source);
+    return rv;
 }
 
 static int keep_op(struct replica_reconciliation *reconciliation, struct view_sides *sides)
 {
-    const struct replica_target_name name = view_name_of_op(&sides->op);
     struct replica_op op = sides->op;
-    int rv = 0;
+    assert(replica_stamp_is_zero(&op.base));
 
-    /* An overwrite has to know whether its name is still there. Like a removal, it may also take a name from a linked file. */
-    if (!replica_stamp_is_zero(&op.base))
-        rv = view_sides_read_theirs(reconciliation, &name, &sides->theirs);
-    if (rv == 0)
-        rv = view_stranded_note(reconciliation, sides,
+    int rv = view_stranded_note(reconciliation, sides,
                                 (struct view_ruling){.verdict = VIEW_STANDS, .writes_data = true});
     if (rv == 0)
         rv = date_parent(reconciliation, sides, &op);

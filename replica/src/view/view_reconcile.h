@@ -2,6 +2,8 @@
  *
  *   view_reconcile.c   walks the op list, and carries the verdicts out
  *   view_sides.c       finds the three versions of a target
+ *   view_return.c      a file that a rename has brought back
+ *   view_attributes.c  another writer's attributes survive our rename or overwrite
  *   view_detach.c      hard links whose names another writer has changed
  *   view_verdict.c     the rules
  *   view_database.c    the rule for a database and its journals
@@ -15,6 +17,9 @@
 #include "replica/table.h"
 #include "replica/view_reconcile.h"
 #include "view/view.h"
+
+/* Versions of one target that a search reads. An older one counts as expired. */
+#define VIEW_VERSIONS_MAX 1000
 
 struct replica_reconciliation {
     enum replica_reconcile_policy policy;
@@ -51,11 +56,12 @@ struct view_sides {
     struct replica_version seen;   /* what the view showed before its change; of kind 0 if that has expired */
     struct replica_version theirs; /* what the volume has */
     struct replica_stamp
-        object_stamp; /* if `theirs` is a hard link that is shown with the entry of its object */
-    bool is_diverged; /* The base is a commit of this view, but `seen` is not what that has published. */
-    bool is_unseen;   /* Another writer has changed the target. */
-    bool is_ahead;    /* The base is a version that this node has yet to apply. */
-    bool is_detached; /* The view has a hard link there, but `op` has the entry of its object. */
+        object_stamp;  /* if `theirs` is a hard link that is shown with the entry of its object */
+    bool is_diverged;  /* The base is a commit of this view, but `seen` is not what that has published. */
+    bool is_unseen;    /* Another writer has changed the target. */
+    bool is_displaced; /* Our file has returned, but theirs was created after the volume had lost ours. */
+    bool is_ahead;     /* The base is a version that this node has yet to apply. */
+    bool is_detached;  /* The view has a hard link there, but `op` has the entry of its object. */
     struct replica_id detached_from;    /* that object */
     struct replica_buffer object_bytes; /* back that entry */
     bool
@@ -85,8 +91,6 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
 void view_sides_close(struct view_sides *sides);
 /* Whether two entries differ at most in their attributes. NULL stands for none. */
 bool view_sides_have_same_data(const struct replica_entry *a, const struct replica_entry *b);
-/* Whether a rename has brought that version back. A program that saves the same data again gives it another mtime. */
-bool view_sides_has_returned(const struct replica_entry *ours, const struct replica_version *before);
 /* NULL for a tombstone. */
 const struct replica_entry *view_sides_entry(const struct replica_version *version);
 const struct replica_entry *view_sides_ours(const struct view_sides *sides);
@@ -95,6 +99,25 @@ struct replica_content_id view_sides_data_id(const struct replica_entry *file);
 /* Makes the commit depend on the volume's version of a target. Errors: TOOBIG (it has too many such conditions), NOMEM. */
 int view_sides_require(struct replica_reconciliation *reconciliation, const struct replica_target_name *name,
                        const struct replica_version *theirs);
+
+/* view_return.c */
+
+/* Whether a rename can have brought `before` back as our entry. NULL stands for none. */
+bool view_return_is_same(const struct replica_entry *ours, const struct replica_entry *before);
+/* Finds the record that had our entry at the target, before a rename in that generation or an earlier one took it away. The caller
+ * closes the record in any case. Errors: NOTFOUND (the last record with an entry has another one). */
+int view_return_find_left(const struct replica_view *view, const struct replica_target_name *name,
+                          uint64_t generation, const struct replica_entry *ours,
+                          struct view_record *ret_left);
+/* Replaces the intent ENTRY_MOVE by what the renames amount to, and corrects `seen` for a file that has returned. */
+int view_return_resolve(struct replica_reconciliation *reconciliation, struct view_sides *sides);
+
+/* view_attributes.c */
+
+/* Gives the entry, which the op is about to publish, the attributes that another writer has set. It then borrows from `sides` and
+ * from `source`, which the caller zeroes before and closes afterwards. */
+int view_attributes_inherit(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                            struct view_sides *source, struct replica_entry *entry);
 
 /* view_detach.c */
 

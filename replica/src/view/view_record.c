@@ -544,7 +544,8 @@ static int find_origin(struct replica_view *view, const struct record_change *ch
                        const struct view_record *beneath, struct view_origin_copy *ret_copy)
 {
     ret_copy->origin = (struct view_origin){0};
-    if (change->tombstone || change->entry->kind != REPLICA_KIND_FILE)
+    if (change->tombstone ||
+        (change->entry->kind != REPLICA_KIND_FILE && change->entry->kind != REPLICA_KIND_DIRECTORY))
         return 0;
     if (change->from.size > 0)
         return view_origin_of_move(view, change->from, ret_copy);

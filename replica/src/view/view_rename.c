@@ -20,6 +20,28 @@ bool view_rename_is_kept(const struct replica_version *shown)
     return shown->is_kept || !replica_stamp_is_zero(&shown->stamp);
 }
 
+/* A rename's tombstone would overwrite the record of an uncommitted edit. That record has to stay beneath it, so that the file is
+ * recognized if it comes back (view_return.c). */
+static int keep_edit(struct replica_view *view, struct replica_path from, struct replica_kv_batch *log)
+{
+    const struct replica_target_name name = view_name_of(from);
+    struct view_record record = {0};
+
+    /* A shared view is not reconciled. */
+    if (view->info.options.flags & REPLICA_VIEW_SHARED)
+        return 0;
+
+    const int rv = view_record_find(view, &name, &record);
+    if (rv == 0 && record.generation == view->generations.newest &&
+        entry_intent_continues(&record.trace.intent)) {
+        view_generation_begin(view, 1);
+        view_save(view, log);
+    }
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static int move_file(struct replica_view *view, struct replica_path from, struct replica_path to,
                      const struct replica_version *shown, const struct replica_version *replaced,
                      struct replica_kv_batch *log)
@@ -29,7 +51,9 @@ static int move_file(struct replica_view *view, struct replica_path from, struct
     int rv;
     if (!replica_id_is_zero(&shown->object) && replica_id_equal(&shown->object, &replaced->object))
         return 0; /* rename(2): two names of one file stay as they are */
-    rv = view_write_end_object(view, replaced, log);
+    rv = keep_edit(view, from, log);
+    if (rv == 0)
+        rv = view_write_end_object(view, replaced, log);
     if (rv == 0)
         rv = view_record_arrive(view, &target, from, shown, log);
     if (rv == 0)

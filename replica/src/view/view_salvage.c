@@ -461,7 +461,7 @@ static bool is_same_path(struct replica_path a, struct replica_path b)
 static bool is_undone_copy(const struct salvage *salvage, const struct view_record *record)
 {
     return is_arrival(record) && follows_cut(salvage, record) && record->trace.is_copy &&
-           record->origin.path.size > 0;
+           record->entry.kind == REPLICA_KIND_FILE && record->origin.path.size > 0;
 }
 
 /* The paths whose restoration is being examined, the latest first. */

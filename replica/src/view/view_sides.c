@@ -11,10 +11,6 @@
 
 #include <assert.h>
 
-/* Versions of one target that are searched for a base. An older one counts as expired. */
-#define VERSIONS_MAX 1000
-/* The same for a file that a rename may have brought back. Each rename onto a path that was removed pays for this search. */
-#define DEPARTURE_VERSIONS_MAX 32
 /* The other half of a commit's conditions is left to its callers. */
 #define REQUIRED_SIZE_MAX (REPLICA_CONDITIONS_SIZE_MAX / 2)
 
@@ -174,7 +170,7 @@ static int find_in_history(const struct replica_reconciliation *reconciliation, 
     const struct replica_map map = view_map(view);
     uint64_t seq = view->info.options.snapshot;
 
-    for (size_t i = 0; i < VERSIONS_MAX && seq > 0; i++) {
+    for (size_t i = 0; i < VIEW_VERSIONS_MAX && seq > 0; i++) {
         const int rv = read_at(reconciliation, &map, &name, seq, ret_seen);
         if (rv != 0 || replica_stamp_compare(&ret_seen->stamp, &op->base) == 0)
             return rv;
@@ -217,9 +213,7 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
     return rv;
 }
 
-/* Changes that may have written nothing. If so, they become edits of a version that the view counts as having seen. */
-
-/* An empty file is what the program would have opened, had it seen theirs. */
+/* An empty file is what the program would have opened, had it seen theirs. So its creation becomes an edit of that file. */
 static void resolve_creation(struct view_sides *sides)
 {
     sides->intent.kind = ENTRY_SAVE;
@@ -234,83 +228,6 @@ static void resolve_creation(struct view_sides *sides)
         /* Their file may be yet to be committed. */
         sides->intent.written_ms = VIEW_LONG_AGO_MS;
     }
-}
-
-/* What the view showed before an earlier commit of its own took it away. Errors: NOTFOUND. */
-static int find_departed(struct replica_view *view, const struct replica_op *op,
-                         struct replica_version *ret_departed)
-{
-    const struct replica_target_name name = view_name_of_op(op);
-    struct view_record removal = {0};
-    struct replica_view past;
-    bool is_overlaid;
-
-    int rv = view_record_find_at(view, &name, view->frozen.low - 1, &removal);
-    if (rv == 0 && (!removal.tombstone || removal.generation <= view->generations.floor))
-        rv = REPLICA_E_NOTFOUND;
-    if (rv == 0) {
-        view_lookup_past(view, removal.generation - 1, &past);
-        rv = view_record_merged(&past, &name, ret_departed, &is_overlaid);
-    }
-
-    view_record_close(&removal);
-    return rv;
-}
-
-bool view_sides_has_returned(const struct replica_entry *ours, const struct replica_version *before)
-{
-    return !before->tombstone && before->entry.mtime_ns == ours->mtime_ns &&
-           view_sides_have_same_data(ours, &before->entry);
-}
-
-/* The same after a reload has taken that commit out of the overlay: the path's history has the file. Errors: NOTFOUND. */
-static int find_departed_in_history(const struct replica_reconciliation *reconciliation,
-                                    const struct view_sides *sides, struct replica_version *ret_departed)
-{
-    const struct replica_target_name name = view_name_of_op(&sides->op);
-    const struct replica_map *map = replica_volume_map(reconciliation->step->volume);
-    uint64_t next_seq = sides->theirs.apply_seq;
-
-    for (size_t i = 0; i < DEPARTURE_VERSIONS_MAX && next_seq > 0; i++) {
-        const int rv = read_at(reconciliation, map, &name, next_seq - 1, ret_departed);
-        if (rv != 0 || view_sides_has_returned(&sides->op.entry, ret_departed))
-            return rv;
-        next_seq = ret_departed->apply_seq;
-    }
-    return REPLICA_E_NOTFOUND;
-}
-
-static int resolve_move(const struct replica_reconciliation *reconciliation, struct view_sides *sides)
-{
-    const struct replica_op *op = &sides->op;
-    struct replica_version departed = {0};
-
-    /* A file has come by one rename, and has left by another. Neither has removed a version that the view has not seen. */
-    if (op->tombstone) {
-        sides->intent.kind = ENTRY_EDIT;
-        return 0;
-    }
-
-    sides->intent.kind = ENTRY_SAVE;
-    if (op->entry.kind == REPLICA_KIND_DIRECTORY)
-        return 0;
-    if (view_sides_has_returned(&op->entry, &sides->seen))
-        sides->intent.kind = ENTRY_EDIT;
-    if (!sides->seen.tombstone || !sides->intent.follows_commit)
-        return 0;
-
-    int rv = find_departed(reconciliation->step->view, op, &departed);
-    if (rv == REPLICA_E_NOTFOUND)
-        rv = find_departed_in_history(reconciliation, sides, &departed);
-    if (rv != 0 || !view_sides_has_returned(&op->entry, &departed)) {
-        replica_version_close(&departed);
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-    }
-
-    replica_version_close(&sides->seen);
-    sides->seen = departed;
-    sides->intent.kind = ENTRY_EDIT;
-    return 0;
 }
 
 /* Comparing them */
@@ -361,7 +278,7 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     if (rv == 0 && sides->intent.kind == ENTRY_CREATE)
         resolve_creation(sides);
     if (rv == 0 && sides->intent.kind == ENTRY_MOVE)
-        rv = resolve_move(reconciliation, sides);
+        rv = view_return_resolve(reconciliation, sides);
     if (rv != 0)
         return rv;
 

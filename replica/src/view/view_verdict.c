@@ -142,6 +142,10 @@ static enum view_verdict judge_unseen(const struct replica_reconciliation *recon
     if (sides->is_nameless && deed != DEED_ATTRIBUTES)
         return VIEW_FOLLOWS;
 
+    /* Their file does not continue ours, so ours may have the only copy of its data. */
+    if (sides->is_displaced && theirs != NULL && !view_sides_have_same_data(ours, theirs))
+        return VIEW_LOSES;
+
     switch (deed) {
     case DEED_SAVE:
         return judge_save(reconciliation, sides);

@@ -103,10 +103,10 @@ struct mount_shared {
     uint64_t swept_ms;             /* when changes that belong to no open file were last published */
     uint64_t failed_ms;            /* when a failed refresh was last logged */
     bool is_sweeping;
-    bool is_snapshot_lost;        /* in the last picture */
-    struct mount_walks *walks;    /* shared_walk.c; any thread */
+    bool is_snapshot_lost;          /* in the last picture */
+    struct mount_walks *walks;      /* shared_walk.c; any thread */
     struct replica_set own_commits; /* the ids of those that the picture's snapshot may lack */
-    struct replica_id unfollowed; /* the last commit of a change with an unknown outcome */
+    struct replica_id unfollowed;   /* the last commit of a change with an unknown outcome */
 };
 
 /* The state of closed.c. Loop only. */

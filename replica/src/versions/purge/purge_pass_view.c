@@ -66,7 +66,8 @@ static bool moves_purged_file(const struct overlay_scan *scan)
 {
     const struct view_origin *origin = &scan->record.origin;
     const struct replica_target_name name = view_name_of(origin->path);
-    if (origin->path.size == 0 || REPLICA_MUTANT(PURGE_SPARES_MOVED_EDIT))
+    if (origin->path.size == 0 || scan->record.entry.kind != REPLICA_KIND_FILE ||
+        REPLICA_MUTANT(PURGE_SPARES_MOVED_EDIT))
         return false;
     const struct purge_digest digest = purge_digest_match_name(&scan->pass->digests, &name);
     return was_unknown(scan, &digest) && origin->hlc < digest.hlc;

@@ -62,7 +62,7 @@ void mount_reload_advance(struct node_mount *mount, struct replica_view_picture 
 struct mount_reload_visitor {
     int (*visit)(void *context, const struct replica_op *op);
     void *context;
-    uint64_t visited; /* Commits up to this apply_seq are skipped. */
+    uint64_t visited;         /* Commits up to this apply_seq are skipped. */
     struct replica_id commit; /* that has the op; set for each visit */
 };
 bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,

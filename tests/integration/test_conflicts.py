@@ -105,18 +105,37 @@ class Conflicts(TwoMounts):
         names = "mv", "ln", "overwritten", "replaced", "sub/file"
         self.begin(lambda top: (os.mkdir(f"{top}/sub"), [write(f"{top}/{name}", name.encode()) for name in names]))
         self.run_in_both("umask 022; chmod -R go= *; chown 7 mv; mkdir -m 700 both",
-                         "umask 022; mv mv a; mv a moved; ln ln linked; echo new > overwritten; echo new > t; mv t replaced; mv sub renamed; mkdir -p both")
+                         "umask 022; mv mv a; mv a moved; ln ln linked; echo new > overwritten; sed -i s/r/R/ replaced; mv sub renamed; mkdir -p both")
 
-        modes = {"moved": 0o600, "ln": 0o600, "linked": 0o600, "overwritten": 0o600, "replaced": 0o644, "renamed": 0o700, "renamed/file": 0o600, "both": 0o700}
+        modes = {"moved": 0o600, "ln": 0o600, "linked": 0o600, "overwritten": 0o600, "replaced": 0o600, "renamed": 0o700, "renamed/file": 0o600, "both": 0o700}
         self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in modes}, modes)
         self.assertEqual(os.stat(f"{self.a}/moved").st_uid, 7)
 
+    def test_a_split_directory_stays_closed(self):
+        close, move = "chmod 700 {0}; echo secret > {0}/new", "mv {0} {0}.moved"
+        self.begin(lambda top: [os.mkdir(f"{top}/{name}", 0o755) for name in ("early", "late")])
+        for top, command in (self.a, close.format("early")), (self.a, move.format("late")), (self.b, move.format("early")), (self.b, close.format("late")):
+            subprocess.run(command, shell=True, cwd=top, check=True)
+        self.commit(self.first)
+        warnings = self.second.cli("commit", self.b).stderr + self.first.cli("commit", self.a).stderr
+
+        self.first.cli("reload", self.a)
+        for name in "early", "late":
+            self.assertEqual((os.listdir(f"{self.a}/{name}"), os.stat(f"{self.a}/{name}").st_mode & 0o777), (["new"], 0o700), name)
+            self.assertIn(name.encode(), warnings)
+
+    def test_a_directory_is_not_opened_by_another_at_its_path(self):
+        self.begin(lambda top: os.mkdir(f"{top}/private", 0o700))
+        self.run_in_both("mv private theirs; mkdir -m 755 private both", "mv private ours; mkdir -m 770 both")
+
+        self.assertEqual([os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in ("ours", "both")], [0o700, 0o750])
+
     def test_appends_merge_in_a_file_that_was_renamed_away_and_back(self):
-        names = "hops", "commit", "linked", "late"
+        names = "hops", "commit", "linked", "late", "touched"
         self.begin(lambda top: [write(f"{top}/{name}", b"head\n") for name in names])
         self.run_in_both("for name in *; do echo first >> $name; done",
-                         "echo second >> commit; mv commit a; mv late b\n"
-                         "mv a commit; mv b late; echo second >> late\n"
+                         "echo second >> commit; mv commit a; mv late b; mv touched c\ntouch c\n"
+                         "mv a commit; mv b late; echo second >> late; mv c touched; echo second >> touched\n"
                          "echo second >> hops; mv hops a; mv a b; mv b hops; echo second >> linked; ln linked other; mv linked a; mv a b; mv b linked")
 
         self.assertEqual({name: read(f"{self.a}/{name}") for name in names}, dict.fromkeys(names, b"head\nfirst\nsecond\n"))

@@ -343,6 +343,24 @@ static void a_file_that_returns_to_a_taken_path_is_kept(void **state)
     end();
 }
 
+static void a_file_returns_to_a_path_that_another_writer_has_used_meanwhile(void **state)
+{
+    (void)state;
+    begin("model", "step 100");
+    rename_file("model", "away");
+    commit(STALE);
+    reload(OTHER);
+    test_publish(&three, OTHER, "model", "temporary");
+    edit(OTHER, remove_path, (struct change){.path = "model"});
+    commit(OTHER);
+
+    rename_file("away", "model");
+    commit(STALE);
+
+    see("model", "step 100");
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -358,6 +376,7 @@ int main(void)
         cmocka_unit_test(a_rotated_log_loses_the_permissions_that_another_writer_has_withdrawn),
         cmocka_unit_test(an_append_merges_however_its_file_has_gone_away_and_back),
         cmocka_unit_test(a_file_that_returns_to_a_taken_path_is_kept),
+        cmocka_unit_test(a_file_returns_to_a_path_that_another_writer_has_used_meanwhile),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

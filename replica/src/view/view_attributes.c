@@ -18,8 +18,11 @@ static int find_source(struct replica_reconciliation *reconciliation, struct rep
     struct view_record record = {0};
 
     source->op = (struct replica_op){.target = REPLICA_TARGET_PATH, .path = path, .tombstone = true};
+
+    /* That flag only lets view_sides_find check whether a commit of this view has diverged there. */
     source->intent = (struct entry_intent){.kind = ENTRY_EDIT, .follows_commit = true};
 
+    /* The removal of the old name is in this commit, or else still dirty. Its base is the version that has moved. */
     int rv = view_record_find_at(view, &name, view->frozen.high, &record);
     if (rv == REPLICA_E_NOTFOUND || (rv == 0 && !view_record_is_frozen(view, record.generation)))
         rv = view_record_find(view, &name, &record);
@@ -41,34 +44,63 @@ static bool has_rival(const struct view_sides *sides, const struct replica_entry
            !sides->seen.tombstone && sides->seen.entry.kind == entry->kind;
 }
 
+static bool is_more_open(const struct replica_entry *a, const struct replica_entry *b)
+{
+    return (a->mode & ~b->mode & PERMISSIONS) != 0;
+}
+
+static void withdraw_permissions(struct replica_entry *entry, const struct replica_entry *before,
+                                 const struct replica_entry *theirs)
+{
+    entry->mode &= ~(before->mode & ~theirs->mode & PERMISSIONS);
+}
+
 static void inherit_from_old_path(const struct view_sides *source, struct replica_entry *entry)
 {
     const struct replica_entry *seen = &source->seen.entry, *theirs = &source->theirs.entry;
 
-    /* Their version may be another file, whose attributes say nothing about ours. But if they have closed the log that we rotate, its
-     * older lines must not stay open. */
-    if (!view_sides_have_same_data(seen, theirs)) {
-        entry->mode &= ~(seen->mode & ~theirs->mode);
+    /* Only its data shows that their version is the same file. Any other one may have taken the path, so it must not open ours. */
+    const bool is_same_file =
+        seen->kind == REPLICA_KIND_FILE && seen->size > 0 && view_sides_have_same_data(seen, theirs);
+    if (!is_same_file && is_more_open(theirs, seen)) {
+        withdraw_permissions(entry, seen, theirs);
         return;
     }
 
-    /* A directory's mtime is kept beside its entry. */
-    if (entry->kind == REPLICA_KIND_FILE && entry->mtime_ns == seen->mtime_ns)
+    if (is_same_file && entry->mtime_ns == seen->mtime_ns)
         entry->mtime_ns = theirs->mtime_ns;
     view_merge_attributes(entry, seen, theirs);
 }
 
-/* If both have created the directory, `mkdir -p` would have left theirs alone. But we may have closed ours on purpose. */
-static void share_directory(const struct view_sides *sides, struct replica_entry *entry)
+/* Both have created the directory. `mkdir -p` would have left theirs alone, but we may have closed ours on purpose. */
+static void share_directory(const struct replica_entry *theirs, struct replica_entry *entry)
 {
-    const struct replica_entry *theirs = view_sides_entry(&sides->theirs);
+    const struct replica_entry created = *entry;
 
-    if (theirs == NULL || theirs->kind != REPLICA_KIND_DIRECTORY)
+    if (is_more_open(&created, theirs) && !is_more_open(theirs, &created))
+        view_merge_attributes(entry, &created, theirs);
+    else
+        withdraw_permissions(entry, &created, theirs);
+}
+
+static void inherit_in_place(const struct view_sides *sides, bool is_same_file, struct replica_entry *entry)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+
+    if (!sides->is_unseen || theirs == NULL || theirs->kind != entry->kind)
         return;
 
-    const bool is_ours_more_open = entry->mode & ~theirs->mode & PERMISSIONS;
-    if (is_ours_more_open)
-        view_merge_attributes(entry, &sides->op.entry, theirs);
+    if (seen == NULL && entry->kind == REPLICA_KIND_DIRECTORY)
+        share_directory(theirs, entry);
+    if (!has_rival(sides, entry))
+        return;
+
+    /* A file that replaces theirs has its own attributes. But `sed -i` and editors copy its mode from the version that they saw. */
+    if (is_same_file)
+        view_merge_attributes(entry, seen, theirs);
+    else
+        withdraw_permissions(entry, seen, theirs);
 }
 
 int view_attributes_inherit(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
@@ -83,27 +115,47 @@ int view_attributes_inherit(struct replica_reconciliation *reconciliation, const
     if (!sides->is_unseen && !sides->intent.is_moved)
         return 0;
 
-    /* Such a commit is published as it is, or not at all. */
-    if (reconciliation->policy == REPLICA_RECONCILE_STRICT)
-        return 0;
-
     const struct replica_target_name name = view_name_of_op(&sides->op);
     int rv = view_origin_of_commit(reconciliation->step->view, &name, &copy);
     ++*reconciliation->step->reads;
     if (rv != 0)
         return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 
-    if (copy.origin.path.size > 0) {
+    if (copy.origin.path.size > 0)
         rv = find_source(reconciliation, copy.origin.path, source);
-        if (rv == 0 && has_rival(source, entry))
-            inherit_from_old_path(source, entry);
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-    }
+    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
+        return rv;
 
-    /* A new file that replaces theirs has its own attributes, as on a local disk. */
-    if (copy.origin.hlc != VIEW_ORIGIN_NEW && has_rival(sides, entry))
-        view_merge_attributes(entry, &sides->seen.entry, &sides->theirs.entry);
-    else if (entry->kind == REPLICA_KIND_DIRECTORY && sides->is_unseen && sides->seen.tombstone)
-        share_directory(sides, entry);
+    if (has_rival(source, entry))
+        inherit_from_old_path(source, entry);
+    inherit_in_place(sides, !view_origin_is_set(&copy.origin), entry);
     return 0;
+}
+
+/* Removed directories. One that still has another writer's files is shown with the entry of its removal. */
+
+static bool are_directories(const struct view_sides *sides)
+{
+    return sides->is_unseen && sides->op.entry.kind == REPLICA_KIND_DIRECTORY &&
+           sides->theirs.entry.kind == REPLICA_KIND_DIRECTORY;
+}
+
+void view_attributes_keep_in_removal(const struct view_sides *sides, struct replica_op *removal)
+{
+    assert(removal->tombstone);
+
+    if (are_directories(sides))
+        removal->entry = sides->theirs.entry;
+}
+
+void view_attributes_close_removed(struct replica_reconciliation *reconciliation,
+                                   const struct view_sides *sides)
+{
+    if (sides->op.tombstone || !sides->theirs.tombstone || !are_directories(sides) ||
+        !is_more_open(&sides->theirs.entry, &sides->op.entry))
+        return;
+
+    const struct replica_op removal = {
+        .target = REPLICA_TARGET_PATH, .path = sides->op.path, .tombstone = true, .entry = sides->op.entry};
+    replica_op_pack(&reconciliation->copies, &removal);
 }

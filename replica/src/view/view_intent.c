@@ -45,7 +45,7 @@ static bool has_returned(struct replica_view *view, const struct replica_target_
 
     view_lookup_past(view, view->generations.dirty_low - 1, &past);
     const bool is_same = view_record_merged(&past, name, &before, &is_overlaid) == 0 &&
-                         view_return_is_same(entry, view_sides_entry(&before));
+                         view_sides_have_same_data(entry, view_sides_entry(&before));
     replica_version_close(&before);
     return is_same;
 }
@@ -108,7 +108,7 @@ static struct entry_intent intent_beneath(struct replica_view *view, const struc
     if (view_return_find_left(view, change->name, beneath->generation, &beneath->entry, &left) == 0 &&
         left.generation >= view->generations.dirty_low)
         intent = left.trace.intent;
-    else if (has_returned(view, change->name, &beneath->entry))
+    else if (!view_record_is_draft(beneath) && has_returned(view, change->name, &beneath->entry))
         intent.kind = ENTRY_EDIT;
 
     view_record_close(&left);

@@ -291,6 +291,22 @@ static int merge_entry(struct replica_reconciliation *reconciliation, const stru
     return 0;
 }
 
+static int settle_attributes(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
+                             struct view_sides *source, enum view_verdict verdict, struct replica_op *op)
+{
+    /* Such a commit is published as it is, or not at all. */
+    if (reconciliation->policy == REPLICA_RECONCILE_STRICT)
+        return 0;
+
+    if (!view_verdict_keeps_op(verdict))
+        view_attributes_close_removed(reconciliation, sides);
+    else if (op->tombstone)
+        view_attributes_keep_in_removal(sides, op);
+    else
+        return view_attributes_inherit(reconciliation, sides, source, &op->entry);
+    return 0;
+}
+
 /* source: as for view_attributes_inherit. Errors: also those of join_appends, after which it can be repeated. */
 static int carry_out(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                      struct view_sides *source, struct view_ruling ruling)
@@ -298,8 +314,8 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
     struct replica_op op = sides->op;
 
     int rv = merge_entry(reconciliation, sides, &ruling.verdict, &op);
-    if (rv == 0 && !op.tombstone && view_verdict_keeps_op(ruling.verdict))
-        rv = view_attributes_inherit(reconciliation, sides, source, &op.entry);
+    if (rv == 0)
+        rv = settle_attributes(reconciliation, sides, source, ruling.verdict, &op);
     if (rv == 0)
         rv = view_stranded_note(reconciliation, sides, ruling);
     if (rv != 0)

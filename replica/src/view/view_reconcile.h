@@ -118,6 +118,11 @@ int view_return_resolve(struct replica_reconciliation *reconciliation, struct vi
  * from `source`, which the caller zeroes before and closes afterwards. */
 int view_attributes_inherit(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                             struct view_sides *source, struct replica_entry *entry);
+/* Gives our removal of a directory the attributes that it has in the volume. The op then borrows from `sides`. */
+void view_attributes_keep_in_removal(const struct view_sides *sides, struct replica_op *removal);
+/* For an op that yields. If it would have closed a directory that they have removed, the commit repeats that removal with our attributes. */
+void view_attributes_close_removed(struct replica_reconciliation *reconciliation,
+                                   const struct view_sides *sides);
 
 /* view_detach.c */
 

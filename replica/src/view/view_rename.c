@@ -8,6 +8,9 @@
 #include <assert.h>
 #include <string.h>
 
+/* Between two commits. After each, a file that is opened again needs another draft on top of its last one. */
+#define NEW_FILE_GENERATIONS_MAX 16
+
 struct replica_entry view_rename_entry(const struct replica_version *shown)
 {
     if (replica_id_is_zero(&shown->object))
@@ -32,8 +35,13 @@ static int keep_edit(struct replica_view *view, struct replica_path from, struct
         return 0;
 
     const int rv = view_record_find(view, &name, &record);
-    if (rv == 0 && record.generation == view->generations.newest &&
-        entry_intent_continues(&record.trace.intent)) {
+    const bool is_edited = rv == 0 && record.generation == view->generations.newest &&
+                           entry_intent_continues(&record.trace.intent);
+
+    /* Downloads append to a new file and rename it, thousands of times. A new file that returns beyond the limit counts as saved. */
+    const bool is_new = record.base_generation == 0 && replica_stamp_is_zero(&record.base);
+    const bool has_room = view->generations.newest - view->generations.dirty_low < NEW_FILE_GENERATIONS_MAX;
+    if (is_edited && (!is_new || has_room)) {
         view_generation_begin(view, 1);
         view_save(view, log);
     }

@@ -5,6 +5,7 @@
 #include "view/view_reconcile.h"
 
 #include "replica/error.h"
+#include "replica/number.h"
 
 #include <assert.h>
 
@@ -62,22 +63,19 @@ static int read_shown(struct replica_view *view, const struct replica_target_nam
     return 0;
 }
 
-/* Gives the op the kind of the change that the file had when it left, if that was made in the generation `low` or later.
- * Errors: NOTFOUND. */
+/* Gives the op the kind of the change that the file had when it left, if that was made in the generation `low` or later. */
 static int adopt_change(const struct replica_view *view, struct view_sides *sides,
                         const struct replica_entry *file, uint64_t low, uint64_t departure)
 {
     const struct replica_target_name name = view_name_of_op(&sides->op);
     struct view_record left = {0};
 
-    int rv = view_return_find_left(view, &name, departure, file, &left);
-    if (rv == 0 && left.generation < low)
-        rv = REPLICA_E_NOTFOUND;
-    if (rv == 0 && entry_intent_continues(&left.trace.intent))
+    const int rv = view_return_find_left(view, &name, departure, file, &left);
+    if (rv == 0 && left.generation >= low && entry_intent_continues(&left.trace.intent))
         sides->intent.kind = left.trace.intent.kind;
 
     view_record_close(&left);
-    return rv;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 /* A commit drops the removal at a rename's old path if another writer has changed the file. Only the history says whether it has. */
@@ -100,7 +98,7 @@ static int check_displaced(const struct replica_reconciliation *reconciliation, 
     return rv;
 }
 
-/* The file has been changed, has left and has returned, all in the frozen commit. Errors: NOTFOUND (it has not). */
+/* The file may have been changed, have left and have returned, all in the frozen commit. Errors: NOTFOUND (the op has no record). */
 static int resolve_in_commit(struct replica_view *view, struct view_sides *sides)
 {
     const struct replica_target_name name = view_name_of_op(&sides->op);
@@ -111,38 +109,49 @@ static int resolve_in_commit(struct replica_view *view, struct view_sides *sides
     return rv != 0 ? rv : adopt_change(view, sides, &sides->op.entry, view->frozen.low, arrival.generation);
 }
 
-/* An earlier commit of this view has taken the file away. Errors: NOTFOUND (the overlay has no such commit). */
-static int resolve_in_overlay(struct replica_reconciliation *reconciliation, struct view_sides *sides,
-                              const struct replica_entry *file)
+/* Finds this view's commit that has taken the name away. It is zeroed if it had no ops. Errors: NOTFOUND (the overlay has none). */
+static int find_departure(struct replica_view *view, const struct replica_target_name *name,
+                          uint64_t *ret_generation, struct view_commit *ret_commit)
 {
-    struct replica_view *view = reconciliation->step->view;
-    const struct replica_target_name name = view_name_of_op(&sides->op);
     struct view_record removal = {0};
-    struct replica_version before = {0};
-    struct view_commit commit;
 
-    int rv = view_record_find_at(view, &name, view->frozen.low - 1, &removal);
+    const int rv = view_record_find_at(view, name, view->frozen.low - 1, &removal);
     view_record_close(&removal);
     if (rv != 0)
         return rv;
     if (!removal.tombstone || removal.generation <= view->generations.floor)
         return REPLICA_E_NOTFOUND;
 
-    /* That commit has published no change of the file at this path, so other writers know the file as it was before. A commit that
-     * had no ops is not on record, and has changed nothing. */
-    rv = view_own_find(view, removal.generation, &commit);
-    const uint64_t low = commit.low > view->generations.floor ? commit.low : view->generations.floor + 1;
-    if (rv == 0)
-        rv = read_shown(view, &name, low - 1, &before);
+    *ret_generation = removal.generation;
+    return view_own_find(view, removal.generation, ret_commit);
+}
 
-    if (rv == 0 && view_return_is_same(file, view_sides_entry(&before)))
+/* The op stays a save unless `file` is the one that an earlier commit has taken away. Errors: as for find_departure. */
+static int resolve_in_overlay(struct replica_reconciliation *reconciliation, struct view_sides *sides,
+                              const struct replica_entry *file)
+{
+    struct replica_view *view = reconciliation->step->view;
+    const struct replica_target_name name = view_name_of_op(&sides->op);
+    struct replica_version before = {0};
+    struct view_commit commit;
+    uint64_t departure;
+
+    int rv = find_departure(view, &name, &departure, &commit);
+    if (rv != 0)
+        return rv;
+
+    /* That commit has published no change of the file at this path, so other writers know the file as it was before. Its mtime does
+     * not count here, because a `touch` under the other name writes nothing. */
+    const uint64_t low = replica_max(commit.low, view->generations.floor + 1);
+    rv = read_shown(view, &name, low - 1, &before);
+    if (rv == 0 && view_sides_have_same_data(file, view_sides_entry(&before)))
         sides->intent.kind = ENTRY_EDIT;
     else if (rv == 0)
-        rv = adopt_change(view, sides, file, low, removal.generation);
+        rv = adopt_change(view, sides, file, low, departure);
 
     if (rv != 0 || sides->intent.kind == ENTRY_SAVE) {
         replica_version_close(&before);
-        return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+        return rv;
     }
 
     replica_version_close(&sides->seen);
@@ -196,7 +205,8 @@ static int resolve_after_commit(struct replica_reconciliation *reconciliation, s
     if (rv == REPLICA_E_NOTFOUND)
         rv = resolve_in_history(reconciliation, sides, file);
 
-    /* A save since the return would have replaced the intent. The verdict tells an append from a change in place by the data. */
+    /* A save since the return would have replaced the intent, so this is an append or a change in place. The verdict
+     * believes ENTRY_APPEND only if the data confirms it. */
     if (sides->intent.kind == ENTRY_EDIT && !view_sides_have_same_data(&sides->op.entry, file))
         sides->intent.kind = ENTRY_APPEND;
 

@@ -143,8 +143,8 @@ static enum view_verdict judge_unseen(const struct replica_reconciliation *recon
         return VIEW_FOLLOWS;
 
     /* Their file does not continue ours, so ours may have the only copy of its data. */
-    if (sides->is_displaced && theirs != NULL && !view_sides_have_same_data(ours, theirs))
-        return VIEW_LOSES;
+    if (sides->is_displaced && !view_sides_have_same_data(ours, theirs))
+        return theirs != NULL ? VIEW_LOSES : VIEW_FOLLOWS;
 
     switch (deed) {
     case DEED_SAVE:

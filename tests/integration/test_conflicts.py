@@ -102,12 +102,14 @@ class Conflicts(TwoMounts):
         self.first.cli("reload", self.a)
 
     def test_a_stale_mount_opens_nothing_that_another_has_closed(self):
-        names = "mv", "ln", "overwritten", "replaced", "sub/file"
+        names = "mv", "ln", "overwritten", "replaced", "script", "sub/file"
         self.begin(lambda top: (os.mkdir(f"{top}/sub"), [write(f"{top}/{name}", name.encode()) for name in names]))
         self.run_in_both("umask 022; chmod -R go= *; chown 7 mv; mkdir -m 700 both",
-                         "umask 022; mv mv a; mv a moved; ln ln linked; echo new > overwritten; sed -i s/r/R/ replaced; mv sub renamed; mkdir -p both")
+                         "umask 022; mv mv a; mv a moved; ln ln linked; echo new > overwritten;"
+                         "sed -i s/r/R/ replaced; chmod u+x script; mv sub renamed; mkdir -p both")
 
-        modes = {"moved": 0o600, "ln": 0o600, "linked": 0o600, "overwritten": 0o600, "replaced": 0o600, "renamed": 0o700, "renamed/file": 0o600, "both": 0o700}
+        modes = {"moved": 0o600, "ln": 0o600, "linked": 0o600, "overwritten": 0o600, "replaced": 0o600, "script": 0o700,
+                 "renamed": 0o700, "renamed/file": 0o600, "both": 0o700}
         self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in modes}, modes)
         self.assertEqual(os.stat(f"{self.a}/moved").st_uid, 7)
 
@@ -139,6 +141,16 @@ class Conflicts(TwoMounts):
                          "echo second >> hops; mv hops a; mv a b; mv b hops; echo second >> linked; ln linked other; mv linked a; mv a b; mv b linked")
 
         self.assertEqual({name: read(f"{self.a}/{name}") for name in names}, dict.fromkeys(names, b"head\nfirst\nsecond\n"))
+
+    def test_a_rotation_keeps_the_lines_that_it_has_not_seen(self):
+        self.begin(lambda top: [write(f"{top}/{name}", b"head\n") for name in ("empty", "created", "opened", "alone")])
+        self.run_in_both("for name in empty created opened; do echo first >> $name; done",
+                         "for name in *; do mv $name $name.1; done; touch empty created; for name in created opened alone; do echo second >> $name; done\n"
+                         "echo third >> opened")
+
+        expected = {"empty": b"head\nfirst\n", "created": b"head\nfirst\nsecond\n", "opened": b"head\nfirst\nsecond\nthird\n", "alone": b"second\n"}
+        expected |= {f"{name}.1": b"head\n" for name in expected}
+        self.assertEqual({name: read(f"{self.a}/{name}") for name in os.listdir(self.a)}, expected)
 
     def test_an_explicit_commit_reports_no_version_whose_data_is_kept(self):
         self.begin(lambda top: [write(f"{top}/{name}", name.encode()) for name in ("removed", "equal")])

@@ -17,7 +17,10 @@ struct entry_intent {
     uint64_t written_ms; /* the wall clock at the last write; 0: unknown */
     bool is_own;         /* This view has saved the file, perhaps in an earlier commit. */
     bool follows_commit; /* The change was made to a commit of this view, and not to the snapshot. */
-    bool is_moved; /* The entry has come from another path. Not stored: only view_intent_of_commit sets it. */
+
+    /* These are not stored. Only view_intent_of_commit sets them. */
+    bool is_moved;    /* The entry has come from another path. */
+    bool is_new_file; /* It has nothing of the version that it replaces. */
 };
 
 static inline bool entry_intent_continues(const struct entry_intent *intent)

@@ -96,11 +96,11 @@ static void inherit_in_place(const struct view_sides *sides, bool is_same_file, 
     if (!has_rival(sides, entry))
         return;
 
-    /* A file that replaces theirs has its own attributes. But `sed -i` and editors copy its mode from the version that they saw. */
     if (is_same_file)
         view_merge_attributes(entry, seen, theirs);
-    else
-        withdraw_permissions(entry, seen, theirs);
+
+    /* Even a mode of our own comes from the version that we saw, if `chmod u+x`, `sed -i` or an editor has set it. */
+    withdraw_permissions(entry, seen, theirs);
 }
 
 int view_attributes_inherit(struct replica_reconciliation *reconciliation, const struct view_sides *sides,

@@ -91,6 +91,18 @@ static void set_intent_of_rename(struct replica_view *view, const struct view_in
     view_record_close(&left);
 }
 
+/* Whether a new file is created where an uncommitted rename has taken the old one away. Unlike a removal, that has replaced nothing. */
+static bool follows_rotation(const struct replica_view *view, const struct view_intent_change *change,
+                             const struct view_record *record)
+{
+    const struct view_record *beneath = change->beneath;
+
+    if (record->tombstone || record->entry.kind != REPLICA_KIND_FILE || change->from.size > 0)
+        return false;
+    return beneath != NULL && beneath->tombstone && beneath->generation >= view->generations.dirty_low &&
+           entry_intent_continues(&beneath->trace.intent);
+}
+
 /* The intent of the uncommitted change that an edit continues. A derived record has none, but stands for a rename. */
 static struct entry_intent intent_beneath(struct replica_view *view, const struct view_intent_change *change)
 {
@@ -139,6 +151,8 @@ void view_intent_set(struct replica_view *view, const struct view_intent_change 
     }
     if (change->from.size > 0 && change->name->target == REPLICA_TARGET_PATH && !record->tombstone)
         set_intent_of_rename(view, change, record);
+    if (follows_rotation(view, change, record))
+        intent->kind = ENTRY_CREATE;
     if (!is_edit(view, change, record))
         return;
 
@@ -277,13 +291,18 @@ int replica_view_intent_note_create(struct replica_view *view, struct replica_pa
     return note_file(view, path, note_create, log);
 }
 
+static bool replaces_nothing(const struct view_record *record)
+{
+    return is_new(record) || record->trace.intent.kind == ENTRY_CREATE;
+}
+
 /* A program may create its log before it opens it. */
 static void note_append(const struct replica_view *view, struct view_record *record)
 {
     const bool is_empty = record->entry.kind == REPLICA_KIND_FILE && record->entry.size == 0;
 
     (void)view;
-    if (record->trace.intent.kind == ENTRY_EDIT || (is_new(record) && is_empty))
+    if (record->trace.intent.kind == ENTRY_EDIT || (replaces_nothing(record) && is_empty))
         record->trace.intent.kind = ENTRY_APPEND;
 }
 
@@ -291,7 +310,7 @@ static void note_new_log(const struct replica_view *view, struct view_record *re
 {
     (void)view;
     record->trace.is_appended = true;
-    if (is_new(record))
+    if (replaces_nothing(record))
         record->trace.intent.kind = ENTRY_APPEND;
 }
 
@@ -370,6 +389,9 @@ int view_intent_of_commit(struct replica_view *view, const struct replica_target
         *ret_intent = intent_of_graft(view, name->path, rv != 0 || record.tombstone);
 
     ret_intent->is_moved = rv == 0 && (record.derived || record.origin.path.size > 0);
+
+    /* A record above a commit in flight inherits the origin, although it continues that commit's file. */
+    ret_intent->is_new_file = rv == 0 && record.origin.hlc == VIEW_ORIGIN_NEW && record.base_generation == 0;
 
     older.generation = record.generation;
     older.base_generation = record.base_generation;

@@ -258,6 +258,25 @@ static bool is_unseen(const struct replica_view *view, const struct view_sides *
     return replica_stamp_compare(&theirs->stamp, &sides->op.base) > 0;
 }
 
+/* The view has renamed a log away, and has begun a new one. If another writer has added to the old log, the result is the same as if
+ * the rename had been committed alone: their lines stay at the path, and ours follow. */
+static void resolve_rotation(const struct replica_view *view, struct view_sides *sides)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen),
+                               *theirs = view_sides_entry(&sides->theirs);
+
+    if (sides->intent.kind != ENTRY_CREATE && sides->intent.kind != ENTRY_APPEND)
+        return;
+
+    if (is_unseen(view, sides) && !view_sides_have_same_data(seen, theirs)) {
+        replica_version_close(&sides->seen);
+        sides->seen = (struct replica_version){.tombstone = true};
+    } else {
+        /* This node may lack their lines. An append's commit is conditional, so it finds out. */
+        sides->intent.kind = ENTRY_APPEND;
+    }
+}
+
 bool view_sides_is_behind(const struct replica_reconciliation *reconciliation)
 {
     const struct replica_view_info *info = &reconciliation->step->view->info;
@@ -275,6 +294,8 @@ int view_sides_find(struct replica_reconciliation *reconciliation, struct view_s
     int rv = view_sides_read_theirs(reconciliation, &name, &sides->theirs);
     if (rv == 0)
         rv = find_seen(reconciliation, sides);
+    if (rv == 0 && sides->intent.is_new_file && !sides->seen.tombstone)
+        resolve_rotation(view, sides);
     if (rv == 0 && sides->intent.kind == ENTRY_CREATE)
         resolve_creation(sides);
     if (rv == 0 && sides->intent.kind == ENTRY_MOVE)

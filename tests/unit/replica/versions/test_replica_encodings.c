@@ -197,8 +197,8 @@ static void the_records_of_a_volume_and_a_view(void **state)
     volume->mark = (struct replica_volume_mark){.taken = true, .seq = 1, .last_commit_ms = 2};
     assert_int_equal(done(fixture, replica_volume_checkpoint_write(volume, &fixture->log)), 0);
 
-    /* These references include later additions: the volume's usage, the traces and intents of the changes, and the times of directories. */
-    assert_records(fixture->log_kv, "59100494b9f7df92");
+    /* These references include later additions: the volume's usage, the traces and intents of the changes, and the times and origins of directories. */
+    assert_records(fixture->log_kv, "eff93f6fec56fcce");
     assert_records(fixture->map_kv, "b3054756f0d5ab17");
 }
 

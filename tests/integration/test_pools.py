@@ -67,9 +67,12 @@ class Pools(PoolCase):
         self.assertEqual(self.wait(), {"gpu1": "ready"})
         self.assertTrue(is_local(gpu, "models@next", "llama/weights"))
         self.assertFalse(is_local(gpu, "models@next", "other/weights"))
-        self.assertFalse(is_local(cpu, "models@next", "llama/weights"))
-        self.assertEqual(cpu.cli("pin").stdout, b"pool gpu  models@next:/llama\n")
         self.assertEqual(ask(gpu, "evict", "models")["pinned"], 4 * MIB)
+
+        # The command has waited only for the pool's nodes.
+        remora.wait_for("the other node does not hear of the pin", lambda: cpu.cli("pin").stdout)
+        self.assertEqual(cpu.cli("pin").stdout, b"pool gpu  models@next:/llama\n")
+        self.assertFalse(is_local(cpu, "models@next", "llama/weights"))
 
         # A wait right after a move must not take the earlier version's state.
         self.put("llama/weights", content("second", 5 * MIB))

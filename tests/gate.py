@@ -18,6 +18,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import time
@@ -73,9 +74,12 @@ class Failure:
         return not self.closed_on or git("merge-base", "--is-ancestor", self.closed_on, "HEAD").returncode != 0
 
     def may_close(self) -> bool:
-        """A change of the manual alone fixes nothing."""
-        is_unchanged = git("diff", "--quiet", self.commit, "HEAD", "--", ".", ":!*.md", ":!tests/cases.txt").returncode == 0
-        return bool(self.reason) or not is_unchanged
+        """A change of the manual alone fixes nothing, and neither does an older commit. After an error of git, no change is known."""
+        if self.reason:
+            return True
+        if git("merge-base", "--is-ancestor", "HEAD", self.commit).returncode == 0:
+            return False
+        return git("diff", "--quiet", self.commit, "HEAD", "--", ".", ":!*.md", ":!tests/cases.txt").returncode == 1
 
 
 def git(*arguments: str) -> subprocess.CompletedProcess[str]:
@@ -87,8 +91,15 @@ def head() -> str:
 
 
 def clean_commit() -> str | None:
-    """Results describe a commit only while the tree has no other changes."""
+    """A pass describes a commit only while the tree has no other changes. CMake finds new sources by their names, so these count too."""
     if git("status", "--porcelain").stdout:
+        return None
+    return head() or None
+
+
+def unedited_commit() -> str | None:
+    """A failure counts unless the code is being edited. A stray file, or a new fixed case, must not hide it."""
+    if git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!*.md", ":!tests/cases.txt").stdout:
         return None
     return head() or None
 
@@ -147,7 +158,7 @@ def own_case(run: str, part: str) -> Case:
 
 def try_case(case: Case) -> Case | None:
     """Runs a case, and records a failure. Returns what has failed of it: the same part and seed, with the failed tests."""
-    commit = clean_commit()
+    commit = unedited_commit()
     name = f"{case.run}-{case.part}"
     (ROOT / f"build/logs/{name}.log").write_text("")
     output = ROOT / f"build/logs/{name}.out"
@@ -157,23 +168,33 @@ def try_case(case: Case) -> Case | None:
     command = ["sh", "tests/part.sh", case.run, case.part, f"{name}.log", *case.tests]
     environment = {**os.environ, "REMORA_SEED": str(case.seed)}
     has_failed = False
+    passed: set[str] = set()
     try:
         with output.open("w") as copy, subprocess.Popen(command, cwd=ROOT, env=environment, stdout=subprocess.PIPE,
                                                         stderr=subprocess.STDOUT, text=True, errors="replace") as part:
             assert part.stdout is not None
             for line in part.stdout:
-                print(line, end="", flush=True)
                 copy.write(line)
                 result = CTEST_RESULT.search(line)
                 if result and "***" in result[2] and "***Skipped" not in result[2] and result[1] not in failed.tests:
                     failed.tests.append(result[1])
+                elif result and "***" not in result[2]:
+                    passed.add(result[1])
+                print(line, end="", flush=True)
         has_failed = part.returncode != 0
     finally:
-        # Ctrl-C is no failure, but it does not undo one either.
+        # A signal is no failure, but it does not undo one either.
         if commit and (has_failed or failed.tests):
             record_failure(failed, commit, output)
 
-    return failed if has_failed else None
+    if has_failed:
+        return failed
+
+    # A test that was renamed, moved to another part or skipped has proved nothing. Its successor is among the part's tests.
+    if missing := [test for test in case.tests if test not in passed]:
+        print(f"=== {', '.join(missing)} did not run, so the whole part runs with this seed")
+        return try_case(Case(case.run, case.part, case.seed, []))
+    return None
 
 
 def try_part(run: str, part: str) -> bool:
@@ -193,14 +214,14 @@ def try_part(run: str, part: str) -> bool:
     print(f"=== {part}: {seconds:.0f} s")
     if commit is None or commit != clean_commit():
         print("=== the tree has uncommitted changes, so no pass is recorded")
-        return not failed_seeds
+        return not failed_seeds and not open_failures(run, part)
 
     for failure in earlier:
         if failure.case.seed not in failed_seeds and failure.may_close():
             failure.closed_on = commit
             failure.save()
 
-    if open_failures(run, part):
+    if failed_seeds or open_failures(run, part):
         return False
     record_pass(run, part, commit, seconds)
     return True
@@ -264,14 +285,14 @@ def judge(run: str, parts: list[str]) -> int:
 
 def explore(parts: list[str]) -> int:
     seed = int(os.environ.get("REMORA_SEED", int(time.time()) * SEEDS_OF_A_CASE))
-    failed = [case for part in parts if (case := try_case(Case("gate", part, seed, [])))]
-
-    # The file changes only now, because no failure is recorded in a changed tree.
-    with CASES.open("a") as cases:
-        for case in failed:
-            print(case, file=cases)
-            print(f"=== failed: {case}; commit this new line of tests/cases.txt with the fix")
-    return 1 if failed else 0
+    code = 0
+    for part in parts:
+        if failed := try_case(Case("gate", part, seed, [])):
+            with CASES.open("a") as cases:
+                print(failed, file=cases)
+            print(f"=== failed: {failed}; commit this new line of tests/cases.txt with the fix")
+            code = 1
+    return code
 
 
 def blame_machine(words: list[str]) -> int:
@@ -295,7 +316,8 @@ def main(arguments: list[str]) -> int:
         return blame_machine(words)
 
     if command == "explore":
-        parts = choose_parts("gate", words or EXPLORED_PARTS)
+        # A group stands for all its parts here, because a part that has passed can still fail with another seed.
+        parts = choose_parts("gate", [part for word in words for part in GROUPS.get(word, [word])] or EXPLORED_PARTS)
         return 0 if only_check else explore(parts)
 
     parts = choose_parts(command, words)
@@ -303,6 +325,10 @@ def main(arguments: list[str]) -> int:
 
 
 if __name__ == "__main__":
+    # A timeout or a lost terminal must leave time to record the failures so far.
+    for number in signal.SIGTERM, signal.SIGHUP:
+        signal.signal(number, signal.default_int_handler)
+
     try:
         sys.exit(main(sys.argv[1:]))
     except ValueError as problem:

@@ -217,6 +217,10 @@ run_part() {
         echo "0/0 Test: $1" >>"$log"
         sh tests/ecosystem/run.sh build/release "$1" >>"$log" || { cat "$log" && false; }
         ;;
+    *)
+        echo "$0: there is no part \"$1\"" >&2
+        exit 2
+        ;;
     esac
 }
 

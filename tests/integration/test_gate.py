@@ -3,6 +3,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -115,6 +116,41 @@ class Gate(unittest.TestCase):
         # Another machine has no records.
         self.commit_until(is_hit=False)
         self.gate("gate", "slow", code=1, XDG_STATE_HOME=str(self.root / "build/elsewhere"))
+
+    def test_a_pass_on_an_older_commit_closes_no_failure(self):
+        self.commit({"test.sh": NOTE})
+        self.commit({"test.sh": NOTE + BY_CHANCE})
+        self.gate("gate", "slow", code=1, UNLUCKY="1")
+        self.git("checkout", "-q", "HEAD~")
+        self.gate("gate", "slow", code=1)
+
+        self.git("checkout", "-q", "-")
+        self.assertIn("failure 1", self.gate("status", code=0))
+
+    def test_a_failure_outlives_the_name_of_its_test(self):
+        self.commit({"test.sh": NOTE + ONE_SEED_IN_TWENTY})
+        self.gate("explore", "slow", code=1, REMORA_SEED="7000")
+        self.commit({"CMakeLists.txt": PROJECT.replace("first", "renamed")})
+        self.commit_until(is_hit=False)
+        self.assertIn("renamed, with seed 7000", self.gate("gate", "slow", code=1))
+
+        self.commit({"test.sh": NOTE})
+        self.gate("gate", "slow", code=0)
+
+    def test_a_stray_file_hides_no_failure(self):
+        self.commit({"test.sh": NOTE + BY_CHANCE})
+        (self.root / "output.txt").write_text("")
+        self.gate("gate", "slow", code=1, UNLUCKY="1")
+        self.gate("gate", "slow", code=1)
+
+    def test_a_terminated_run_keeps_its_failures(self):
+        self.commit({"test.sh": "[ $1 = second ] || exit 1\nexec sleep 600\n"})
+        with subprocess.Popen([sys.executable, "tests/gate.py", "gate", "slow"], cwd=self.root, env=self.environment, text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as gate:
+            next(line for line in gate.stdout if "***Failed" in line)
+            os.killpg(gate.pid, signal.SIGTERM)
+            gate.communicate()
+        self.assertIn("failure 1: first", self.gate("status", code=0))
 
     def test_a_changed_tree_passes_no_part(self):
         (self.root / "test.sh").write_text(NOTE)

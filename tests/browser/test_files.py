@@ -71,6 +71,14 @@ class Files(JobTest):
             remora.wait_for(self.page.text, lambda: text not in self.page.text("main"))
             self.page.see('the volume "v" was deleted', "main")
 
+    def test_a_view_reloads_a_volume_that_no_status_has_shown(self):
+        self.open("/volume/v")
+        self.assertEqual(self.page.run("""return import("/reload.js").then(({ onChange }) => {
+            let reloads = 0;
+            for (const name of ["shown", "unknown"]) onChange({ status: { volumes: [{ name: "shown" }] } }, name, async () => reloads++)();
+            return reloads;
+        })"""), 1)
+
     # Restoring
 
     def test_a_file_returns_with_its_directory(self):

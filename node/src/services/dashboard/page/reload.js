@@ -41,7 +41,8 @@ export function onChange(store, name, reload) {
     return reload();
   });
   return () => {
-    if (state() !== seen) reloadIfDue();
+    // A volume can come and go between two statuses, so the view may show one that no status has.
+    if (state() !== seen || seen === "absent") reloadIfDue();
   };
 }
 

@@ -1,5 +1,6 @@
 """Workloads for the eviction policy, shared by test_eviction.py and tests/bench/cache.py. Each returns how much it fetched, as a
 percentage of the bytes that it read."""
+import hashlib
 import os
 import random
 import shutil
@@ -8,21 +9,20 @@ import metrics
 import remora
 
 MIB = 1 << 20
-FILLER = random.Random(0).randbytes(MIB)
 
 
 def file_data(path, size):
-    """No two chunks are equal."""
-    return b"".join(f"{path} {at}".encode().ljust(64) + FILLER[64 : size - at] for at in range(0, size, MIB))
+    """No two files are similar, because a node would fetch only their differences, and a miss would then look like a hit."""
+    return hashlib.shake_128(path.encode()).digest(size)
 
 
 class Reader:
     """A cache of that size beside the cluster's first node. way: "read" (fs.read), "descriptor" (fs.open) or "mount"."""
 
-    def __init__(self, cluster, size, way="read"):
+    def __init__(self, cluster, size, way="read", arguments=()):
         self.cluster, self.size, self.way = cluster, size, way
         self.port = remora.free_ports(1)[0]
-        self.node = cluster.add(f"cache{len(cluster.nodes)}", "--cache-size", str(size), "--metrics", f"127.0.0.1:{self.port}")
+        self.node = cluster.add(f"cache{len(cluster.nodes)}", "--cache-size", str(size), "--metrics", f"127.0.0.1:{self.port}", *arguments)
         self.place = os.path.join(cluster.directory, f"mount{len(cluster.nodes)}")
         self.random = random.Random(1)
         self.start()

@@ -21,8 +21,8 @@ class Eviction(unittest.TestCase):
         cls.scans = [put_files(cls.cluster, f"scan{i}", 40 * MIB, 2 * MIB) for i in range(2)]
         cls.small = put_files(cls.cluster, "small", 2 * SIZE, MIB // 4)
 
-    def reader(self, way="read", size=SIZE):
-        reader = Reader(self.cluster, size, way)
+    def reader(self, way="read", size=SIZE, arguments=()):
+        reader = Reader(self.cluster, size, way, arguments)
         self.addCleanup(reader.stop)
         return reader
 
@@ -55,7 +55,8 @@ class Eviction(unittest.TestCase):
 
     @unittest.skipUnless(FUSE, "needs FUSE")
     def test_opens_that_the_page_cache_serves_are_uses(self):
-        reader = self.reader()
+        # The other cases have left a trace of this program, whose scans would fill the cache before the second round of opens.
+        reader = self.reader(arguments=["--no-prefetch"])
         place = os.path.join(self.cluster.directory, "writable")  # A writable mount has no passthrough.
         reader.node.cli("mount", "v", place)
         for path in [*self.hot, *self.hot]:

@@ -67,8 +67,8 @@ class Growth(unittest.TestCase):
         named = dict(re.findall(r"at (\S+) is in use by cat \(process (\d+)\)", refusal))
         self.assertEqual(named, {top: str(user.pid) for top, user in users.items()})
 
-    def find_most_read(self, mounts: int) -> int:
-        """The most bytes that one step of the event loop reads while all mounts follow a commit."""
+    def list_reads(self, mounts: int) -> list[int]:
+        """The bytes that each step of the event loop reads while all mounts follow a commit."""
         node, tops = self.start_node(mounts)
         trace = pathlib.Path(node.directory, "trace")
         status = pathlib.Path(f"/proc/{node.process.pid}/status")
@@ -89,13 +89,14 @@ class Growth(unittest.TestCase):
                     strace.send_signal(signal.SIGTERM)
 
         steps = trace.read_text().split("epoll_")
-        return max(sum(map(int, re.findall(r"(?m)^pread64.* = (\d+)$", step))) for step in steps)
+        return [sum(map(int, re.findall(r"(?m)^pread64.* = (\d+)$", step))) for step in steps]
 
     def test_following_mounts_read_a_commit_in_separate_steps(self) -> None:
-        few, many = self.find_most_read(FEW), self.find_most_read(MANY)
+        """A mount reads the commit twice. Only the first reads take turns, so a few of the second ones can share a step."""
+        steps = [size for size in self.list_reads(MANY) if size > FILES * 100]
 
-        self.assertGreater(few, FILES * 100)
-        self.assertLessEqual(many, 2 * few)
+        self.assertGreaterEqual(len(steps), MANY)
+        self.assertLessEqual(round(max(steps) / min(steps)), 2 * FEW)
 
 
 if __name__ == "__main__":

@@ -16,6 +16,8 @@ struct note {
     /* The time came with a directory's entry, which has entry_mtime_ns. If that entry is taken back, the note ends with it. */
     bool is_of_entry;
     int64_t entry_mtime_ns;
+    /* The time of the directory that a staged entry will replace. A move can be given up, or begin again, before it is shown. */
+    struct replica_directory_time covered;
 };
 
 static void code_note(struct replica_codec *c, struct note *note)
@@ -25,6 +27,8 @@ static void code_note(struct replica_codec *c, struct note *note)
     replica_codec_uint(c, &note->generation, UINT64_MAX);
     replica_codec_bool(c, &note->is_of_entry);
     replica_codec_int(c, &note->entry_mtime_ns);
+    if (replica_codec_has_more(c, note->covered.order != 0))
+        replica_op_code_time(c, &note->covered);
     replica_codec_end(c);
 }
 
@@ -74,6 +78,8 @@ static int find_note(struct replica_view *view, struct replica_path dir, struct 
     const bool is_too_new = view->now != NULL && ret_note->generation > view->generations.newest;
     if (is_too_old || is_too_new)
         *ret_note = (struct note){0};
+    else if (ret_note->generation == view->generations.stage)
+        ret_note->time = ret_note->covered;
     return rv;
 }
 
@@ -81,7 +87,7 @@ static int find_note(struct replica_view *view, struct replica_path dir, struct 
 static struct replica_directory_time time_of(const struct note *note, const struct replica_entry *entry)
 {
     if (note->is_of_entry && note->entry_mtime_ns != entry->mtime_ns)
-        return (struct replica_directory_time){0};
+        return note->covered;
     return note->time;
 }
 
@@ -145,6 +151,12 @@ static int write_note(struct replica_view *view, struct replica_path dir, struct
         rv = replica_map_time_get(&map, dir, MAP_NOW, &committed);
     if (rv != 0)
         return rv;
+
+    /* A move that begins again finds the note of its first attempt. */
+    if (note.is_of_entry && note.generation == view->generations.stage) {
+        const bool is_repeated = before.is_of_entry && before.entry_mtime_ns == note.entry_mtime_ns;
+        note.covered = is_repeated ? before.covered : before.time;
+    }
 
     const uint64_t known = replica_op_later_time(before.time, committed).order;
     note.time.order = view->views->wall_ns;

@@ -115,6 +115,43 @@ static void a_moved_tree_keeps_its_times(void **state)
     }
 }
 
+/* A staged exchange writes the times at both paths before it is shown, and another change makes it begin again. */
+static void an_exchange_keeps_unpublished_times(void **state)
+{
+    (void)state;
+    for (int is_interrupted = 0; is_interrupted <= 1; is_interrupted++) {
+        void *fresh;
+        assert_int_equal(setup(&fresh), 0);
+        struct fixture *fixture = fresh;
+        struct replica_view *view = open_view(fixture, 1, "", 0);
+        static const char *const PATHS[] = {"a", "a/sub", "b", "b/sub"};
+
+        for (int i = 0; i < 4; i++)
+            date(fixture, view, PATHS[i], 5 + i);
+        assert_published(fixture, view, "b/sub", 8);
+        set_clock(fixture, 1000);
+        assert_int_equal(put(fixture, view, "a/f", "f"), 0);
+        assert_int_equal(put(fixture, view, "a/sub/f", "f"), 0);
+        set_clock(fixture, 2000);
+        assert_int_equal(put(fixture, view, "b/g", "g"), 0);
+        assert_int_equal(put(fixture, view, "b/sub/g", "g"), 0);
+
+        set_clock(fixture, 3000);
+        if (is_interrupted) {
+            const int rv =
+                replica_view_exchange(view, support_path("a"), support_path("b"), 100, &fixture->log);
+            assert_int_equal(done(fixture, rv), REPLICA_E_AGAIN);
+            assert_int_equal(put(fixture, view, "other", ""), 0);
+        }
+        assert_int_equal(exchange_by(fixture, view, "a", "b", 100 /* names at once */), 0);
+
+        assert_published(fixture, view, "a", 2000);
+        for (int i = 0; i < 4; i++)
+            assert_int_equal(mtime_ms(view, PATHS[i]), i < 2 ? 2000 : 1000);
+        teardown(&fresh);
+    }
+}
+
 static void notes_are_deleted_once_many_are_published(void **state)
 {
     struct fixture *fixture = *state;
@@ -138,6 +175,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(the_later_of_a_name_and_a_set_mtime_wins, setup, teardown),
         cmocka_unit_test_setup_teardown(a_clock_that_was_ahead_does_not_hide_later_changes, setup, teardown),
         cmocka_unit_test(a_moved_tree_keeps_its_times),
+        cmocka_unit_test(an_exchange_keeps_unpublished_times),
         cmocka_unit_test_setup_teardown(notes_are_deleted_once_many_are_published, setup, teardown),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -7,6 +7,7 @@ other node's changes are made on a copy of the local tree. `Reload` then changes
 - Any other version is a new file, which inherits the locks of the file that had its name.
 - A file that loses its last name is stale: it can be read through its descriptors, and every change fails.
 - A path with uncommitted local changes stays as it is, and so do the directories above it.
+- Once that overwrite is committed, the file has the mode, owner and extended attributes of the other node's file, as on a local disk.
 """
 import os
 import stat
@@ -30,6 +31,7 @@ class File:
     all_names: set[str] = field(default_factory=set)  # Every name that it has had.
     was_linked: bool = False  # It has had several names.
     is_stale: bool = False
+    has_returned: bool = False  # The other node has removed this directory, and a local change below it has kept it.
     has_exact_times: bool = True  # False where POSIX or docs/reference/mount.md leave open when the times change, as after a store to a mapping.
     ctimes_ns: tuple[int, int] | None = None  # The actual and the expected ctime when they were last compared.
 
@@ -54,6 +56,10 @@ class Model:
     def file_of(self, status: os.stat_result) -> File | None:
         """None for a file on a tmpfs inside the tree."""
         return self.files.get(inode_of(status))
+
+    def has_returned_child(self, directory: File) -> bool:
+        """Any write below that child creates it again, and so changes this directory's mtime (docs/reference/merging.md)."""
+        return any(file.has_returned and path.rpartition("/")[0] in directory.names for path, file in self.paths.items())
 
     def scan(self) -> None:
         """Call this after names have changed."""
@@ -93,10 +99,10 @@ class Reload:
 
     def _stays_directory(self, path: str) -> bool:
         """A removed directory returns with its last attributes (docs/internals/merge-rule.md). The model knows them only if they have not changed,
-        and no other file has had the directory's path in between."""
-        if path in self.copy.paths:
-            return self.copy.paths[path].kind == stat.S_IFDIR
+        and no other file has had the directory's path in between. The next write below it creates it again, with those attributes."""
         original = self.model.paths[path]
+        if path in self.copy.paths and not original.has_returned:
+            return self.copy.paths[path].kind == stat.S_IFDIR
         return all(self.origins.get(file) is original and file.status().st_mode == original.status().st_mode
                    for file in self.copy.files.values() if path in file.all_names)
 
@@ -105,9 +111,19 @@ class Reload:
         for path in uncommitted:
             after.pop(path, None)
             if path in self.before:
+                for above in ancestors(path):
+                    self.model.paths[above].has_returned |= above not in after
                 after |= {kept: self.before[kept] for kept in (*ancestors(path), path) if kept not in after}
         self.after = dict(sorted(after.items()))
         self.kept = {entry.inode: self.model.paths[path] for path, entry in self.after.items() if self._is_same_file(path)}
+
+    def find_overwritten(self, uncommitted: list[str]) -> Tree:
+        """The other node's files at these paths, if their attributes differ from ours in more than the mtime."""
+        def kept(entry: Entry) -> tuple[object, ...]:
+            return entry.status.st_mode, entry.status.st_uid, entry.status.st_gid, entry.xattrs
+
+        theirs = survey(self.copy.root)
+        return {path: theirs[path] for path in uncommitted if path in theirs and path in self.before and kept(theirs[path]) != kept(self.before[path])}
 
     def _origin(self, entry: Entry) -> File | None:
         theirs = self.copy.file_of(entry.status)
@@ -151,6 +167,8 @@ class Reload:
         self.model.scan()
         for path, file in self.model.paths.items():
             self._inherit(file, self.after[path], old.get(path))
+            if file.has_returned:
+                self.model.paths[path.rpartition("/")[0]].has_exact_times = False
         for path, theirs in self.copy.paths.items():  # A directory shows the time at which a change to one of its entries was reloaded.
             parent = self.model.paths.get(os.path.dirname(path))
             if parent is not None and self.copied_ctimes_ns.get(theirs) != theirs.status().st_ctime_ns:
@@ -184,7 +202,13 @@ class Reload:
                 made[entry.inode] = path
 
     def _change_attributes(self, path: str, entry: Entry) -> None:
-        """Changes only what differs, because each change moves the ctime."""
+        place, mtime_ns = self.model.root + path, entry.status.st_mtime_ns
+        self.change_all_but_times(path, entry)
+        if entry.kind != stat.S_IFDIR and os.lstat(place).st_mtime_ns != mtime_ns:
+            os.utime(place, ns=(mtime_ns, mtime_ns), follow_symlinks=False)
+
+    def change_all_but_times(self, path: str, entry: Entry) -> None:
+        """Changes only the attributes that differ, because each change moves the ctime."""
         place, wanted = self.model.root + path, entry.status
         status = os.lstat(place)
         if (status.st_uid, status.st_gid) != (wanted.st_uid, wanted.st_gid):
@@ -196,8 +220,6 @@ class Reload:
             os.removexattr(place, name)
         for name, value in entry.xattrs.items() - xattrs.items():
             os.setxattr(place, name, value)
-        if entry.kind != stat.S_IFDIR and status.st_mtime_ns != wanted.st_mtime_ns:
-            os.utime(place, ns=(wanted.st_mtime_ns, wanted.st_mtime_ns), follow_symlinks=False)
 
     def _inherit(self, file: File, entry: Entry, replaced: File | None) -> None:
         origin, theirs = self._origin(entry), self.copy.file_of(entry.status)

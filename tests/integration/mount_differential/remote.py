@@ -112,9 +112,11 @@ class Remote:
                     self.oracle.call(self.pair, *call)
             self.stage.other.commit()
             self.stage.mount.hold(True)
-            reload.plan(self.change_locally(reload) if self.draw.chance(0.3) else [])
+            uncommitted = self.change_locally(reload) if self.draw.chance(0.3) else []
+            reload.plan(uncommitted)
             self.reload_with(reload)
             self.stage.mount.hold(False)
+            self.publish_overwrites(reload, uncommitted)
         self.leave_removed_directories()
         if self.draw.chance(0.5):
             self.program.compare_everything()
@@ -195,6 +197,18 @@ class Remote:
             self.model.scan()  # Files that appear after this scan must have a later ctime.
             self.generations.reload()
             reload.apply()
+
+    def publish_overwrites(self, reload: Reload, paths: list[str]) -> None:
+        """Otherwise the background would choose the moment at which these files get the other node's attributes."""
+        overwritten = reload.find_overwritten(paths)
+        if not overwritten:
+            return
+
+        self.oracle.note(f"commit; reload, which brings the attributes of {list(overwritten)}")
+        self.stage.mount.commit()
+        self.generations.reload()
+        for path, entry in overwritten.items():
+            reload.change_all_but_times(path, entry)
 
     @contextlib.contextmanager
     def same_inode_numbers(self, files: set[File]) -> Iterator[None]:

@@ -126,6 +126,20 @@ class Conflicts(TwoMounts):
             self.assertEqual((os.listdir(f"{self.a}/{name}"), os.stat(f"{self.a}/{name}").st_mode & 0o777), (["new"], 0o700), name)
             self.assertIn(name.encode(), warnings)
 
+    def test_a_reload_does_not_bring_back_a_split_directory_that_has_moved(self):
+        self.begin(lambda top: (os.makedirs(f"{top}/run/logs"), write(f"{top}/run/logs/out", b"old")))
+        shutil.rmtree(f"{self.a}/run")
+        self.commit(self.first)
+        write(f"{self.b}/run/logs/out", b"saved")
+        self.second.cli("commit", self.b)
+        self.second.cli("reload", self.b)
+
+        append(f"{self.b}/run/logs/out", b"more")
+        os.rename(f"{self.b}/run", f"{self.b}/done")
+        self.first.cli("put", self.volume, "-", "/news", input=b"")
+        self.second.cli("reload", self.b)
+        self.assertEqual(os.listdir(self.b), ["done"])
+
     def test_a_directory_is_not_opened_by_another_at_its_path(self):
         self.begin(lambda top: os.mkdir(f"{top}/private", 0o700))
         self.run_in_both("mv private theirs; mkdir -m 755 private both", "mv private ours; mkdir -m 770 both")

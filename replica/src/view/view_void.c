@@ -91,6 +91,15 @@ static int check_hidden(struct replica_view *view, struct replica_path full, boo
     bool is_changed = false;
 
     int rv = replica_map_lookup(&map, full, view->info.options.snapshot, &version);
+
+    /* A removed directory is shown only for the sake of its files, which the view may have taken away together with it. */
+    if (rv == 0 && version.entry.kind == REPLICA_KIND_DIRECTORY) {
+        const struct replica_target_name name = view_name_of(full);
+        rv = replica_map_get(&map, &name, view->info.options.snapshot, &version);
+        if (rv == 0 && version.tombstone)
+            rv = REPLICA_E_NOTFOUND;
+    }
+
     replica_version_close(&version);
     if (rv != 0)
         return is_failure(rv) ? rv : 0;

@@ -36,6 +36,7 @@ class File:
         self.is_rewritten = False  # It is open, and neither an fsync nor an explicit commit has followed its truncation.
         self.is_abandoned = False  # Its writer was killed in that state, and its private mount still shows it.
         self.previous = set()  # the durable states before that truncation
+        self.may_be_new = False  # One of them is its absence, even if a lock has since published it as an empty file.
         self.is_passed = False  # Its mount has finished another change since then.
 
     def attempt(self, states):
@@ -55,7 +56,7 @@ class File:
 
     def set_aside(self):
         """A killed program's new file is published as it is if it has been passed (docs/reference/saves.md)."""
-        published = self.shown if self.is_passed and None in self.previous else set()
+        published = self.shown if self.is_passed and self.may_be_new else set()
         self.shown, self.is_abandoned = self.previous | published, False
         self.sync()
 
@@ -238,6 +239,7 @@ class Claim:
             states, arguments = {((number, blocks),)}, [number, blocks]
         if not file.is_abandoned:
             file.previous = set(file.durable)
+            file.may_be_new = None in file.previous
         file.attempt(prefixes(number, blocks) if kind in ("rewrite", "begin") else states)
         if kind == "begin":
             file.is_rewritten, file.is_abandoned, file.is_passed = True, False, False

@@ -25,6 +25,7 @@ class Changes:
     seen: dict[str, bytes | None] = dataclasses.field(default_factory=dict)  # what a path had before these changes
     vacated: set[str] = dataclasses.field(default_factory=set)  # the old paths of renames
     filled: set[str] = dataclasses.field(default_factory=set)  # vacant paths that have got a file without a save
+    returned: dict[str, bytes] = dataclasses.field(default_factory=dict)  # files that were renamed back to a path that was taken
     records: set[bytes | int] = dataclasses.field(default_factory=set)  # lines and rows
     databases: set[str] = dataclasses.field(default_factory=set)
     folders: set[str] = dataclasses.field(default_factory=set)  # of all steps
@@ -72,6 +73,10 @@ class Plain:
         self.alternatives.pop(path, None)
         self.contested.discard(path)
         self.modes.pop(path, None)
+
+        # A file that has not committed its return yet can still get the path, as though it had been renamed back only now.
+        if data is None:
+            self.alternatives[path] = {changes.returned[path] for _, changes in self.list_uncommitted() if path in changes.returned}
 
     # Steps
 
@@ -137,6 +142,11 @@ class Plain:
         self.write(path, data, mount)
         self.alternatives[path] = alternatives
 
+    def bring_back(self, mount: Mount, path: str, data: bytes) -> None:
+        if self.read(path) is not None:
+            self.waiting[mount].returned[path] = data
+        self.fill(mount, path, data)
+
     def chmod(self, mount: Mount, path: str, seen: bytes, mode: int) -> None:
         self._begin_step(mount, path)
         is_alone = not any(folder_of(path) in changes.folders for other, changes in self.list_uncommitted() if other is not mount)
@@ -190,7 +200,7 @@ class Plain:
         saves = {path: data for path, data in earlier.saves.items() if path not in later.vacated}
 
         self.waiting[mount] = Changes(saves | later.saves, later.seen | earlier.seen, earlier.vacated | later.vacated,
-                                      earlier.filled | later.filled, earlier.records | later.records,
+                                      earlier.filled | later.filled, earlier.returned | later.returned, earlier.records | later.records,
                                       earlier.databases | later.databases, earlier.folders | later.folders)
 
     def override(self, mount: Mount) -> None:

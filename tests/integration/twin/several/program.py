@@ -123,7 +123,7 @@ class Program:
         self.tell(f"renames {aside} back to {path}")
         self.puppet.call("rename", aside, path)
         self.plain.vacate(self.mount, aside, data)
-        self.plain.fill(self.mount, path, data)
+        self.plain.bring_back(self.mount, path, data)
         self.mount.open_files -= 1
 
     def rename_directory_back_and_forth(self, path: str, aside: str) -> None:

@@ -397,9 +397,12 @@ int view_intent_of_commit(struct replica_view *view, const struct replica_target
     older.base_generation = record.base_generation;
     while (rv == 0 && !older.derived && follows_thawed(view, &older)) {
         rv = view_record_find_at(view, name, older.base_generation, &older);
+
+        /* A first hard link replaces the file's entry, but writes nothing. Writes through it are added below. */
+        const bool is_written = !record.tombstone && record.entry.kind == REPLICA_KIND_FILE &&
+                                !map_apply_keeps_bytes(&record.entry, &older.entry);
         if (rv == 0)
-            add_older(ret_intent, &older,
-                      !record.tombstone && !map_apply_keeps_bytes(&record.entry, &older.entry));
+            add_older(ret_intent, &older, is_written);
     }
 
     if (rv == 0 && !record.derived && !record.tombstone && record.entry.kind == REPLICA_KIND_LINK)

@@ -187,6 +187,13 @@ class Plain:
                 left.saves[path], left.seen[path] = taken.saves.pop(path), taken.seen[path]
                 left.folders.add(folder_of(path))
 
+        # The same holds if a rename has taken that version away before the save began.
+        for path in taken.vacated & mount.held_paths:
+            taken.vacated.remove(path)
+            left.vacated.add(path)
+            left.seen[path] = taken.seen[path]
+            left.folders.add(folder_of(path))
+
         # An empty file that is overwritten before its first commit is no version of its own, so it appears with that save.
         for path in taken.filled & mount.held_paths:
             if self.read(path) == b"":

@@ -58,7 +58,7 @@ class Model:
         return self.files.get(inode_of(status))
 
     def has_returned_child(self, directory: File) -> bool:
-        """Any write below that child creates it again, and so changes this directory's mtime (docs/reference/merging.md)."""
+        """Any write below that child creates it again, and so changes this directory's mtime. That is an open defect in docs/reference/guarantees.md."""
         return any(file.has_returned and path.rpartition("/")[0] in directory.names for path, file in self.paths.items())
 
     def scan(self) -> None:

@@ -514,6 +514,28 @@ static void the_volume_keeps_each_write_that_the_view_still_shows(void **state)
         try_seed(seed);
 }
 
+static void a_link_after_a_failed_commit_does_not_make_a_save_later(void **state)
+{
+    (void)state;
+    begin("model", "step 100");
+    save(STALE, "model", "step 200");
+    save(OTHER, "model", "step 9000");
+    commit(OTHER);
+
+    world_link_isolate(three.world, STALE);
+    struct world_call *call = start_commit(STALE, REPLICA_COMMIT_TIMER);
+    world_run_for(three.world, 100);
+    edit(STALE, link_path, (struct change){.path = "model", .to = "best"});
+    assert_int_not_equal(world_call_wait(three.world, call), 0);
+    world_link_rejoin(three.world, STALE);
+    world_run_for(three.world, 20000); /* The voters take the node for alive again. */
+    commit(STALE);
+
+    see("model", "step 9000");
+    see("best", "step 200");
+    end();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -523,6 +545,7 @@ int main(void)
         cmocka_unit_test(lines_reach_the_file_that_has_replaced_a_hard_link),
         cmocka_unit_test(a_mode_stays_whether_a_link_is_committed_before_or_after_it),
         cmocka_unit_test(a_first_link_leaves_the_links_of_another_writer_alone),
+        cmocka_unit_test(a_link_after_a_failed_commit_does_not_make_a_save_later),
         cmocka_unit_test(a_write_revives_no_removed_name_while_the_file_has_another),
         cmocka_unit_test(a_log_whose_last_name_was_removed_begins_again),
         cmocka_unit_test(a_linked_log_that_was_written_and_removed_begins_again),

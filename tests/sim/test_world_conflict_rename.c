@@ -361,28 +361,6 @@ static void a_file_returns_to_a_path_that_another_writer_has_used_meanwhile(void
     end();
 }
 
-static void a_link_after_a_failed_commit_does_not_make_a_save_later(void **state)
-{
-    (void)state;
-    begin("model", "step 100");
-    save(STALE, "model", "step 200");
-    save(OTHER, "model", "step 9000");
-    commit(OTHER);
-
-    world_link_isolate(three.world, STALE);
-    struct world_call *call = start_commit(STALE, REPLICA_COMMIT_TIMER);
-    world_run_for(three.world, 100);
-    edit(STALE, link_path, (struct change){.path = "model", .to = "best"});
-    assert_int_not_equal(world_call_wait(three.world, call), 0);
-    world_link_rejoin(three.world, STALE);
-    world_run_for(three.world, 20000); /* The voters take the node for alive again. */
-    commit(STALE);
-
-    see("model", "step 9000");
-    see("best", "step 200");
-    end();
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -399,7 +377,6 @@ int main(void)
         cmocka_unit_test(an_append_merges_however_its_file_has_gone_away_and_back),
         cmocka_unit_test(a_file_that_returns_to_a_taken_path_is_kept),
         cmocka_unit_test(a_file_returns_to_a_path_that_another_writer_has_used_meanwhile),
-        cmocka_unit_test(a_link_after_a_failed_commit_does_not_make_a_save_later),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -68,7 +68,8 @@ static struct view_graft *find_carrier(struct replica_view *view, struct replica
     return view_graft_over(view, parent);
 }
 
-/* As read_note, but it skips the note of another directory that had or will have this path. */
+/* As read_note, but it skips the note of another directory that had or will have this path. While a staged move is not
+ * shown yet, its note has the time of the directory that is still there. */
 static int find_note(struct replica_view *view, struct replica_path dir, struct note *ret_note)
 {
     const struct view_graft *carrier = find_carrier(view, dir);
@@ -83,7 +84,7 @@ static int find_note(struct replica_view *view, struct replica_path dir, struct 
     return rv;
 }
 
-/* The time that the note gives to a directory with this entry, or zero. */
+/* The time that the note gives to a directory with this entry, or zero. Another entry means that the note's own was taken back. */
 static struct replica_directory_time time_of(const struct note *note, const struct replica_entry *entry)
 {
     if (note->is_of_entry && note->entry_mtime_ns != entry->mtime_ns)

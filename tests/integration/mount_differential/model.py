@@ -7,7 +7,7 @@ other node's changes are made on a copy of the local tree. `Reload` then changes
 - Any other version is a new file, which inherits the locks of the file that had its name.
 - A file that loses its last name is stale: it can be read through its descriptors, and every change fails.
 - A path with uncommitted local changes stays as it is, and so do the directories above it.
-- Once that overwrite is committed, the file has the mode, owner and extended attributes of the other node's file, as on a local disk.
+- Once a local overwrite is committed, the file has the mode, owner and extended attributes of the other node's file, as on a local disk.
 """
 import os
 import stat

@@ -139,7 +139,7 @@ class Plain:
         has_rival = self.last_writers.get(path, mount) is not mount or path in self.contested
         alternatives = self.alternatives[path] | ({None} if has_rival else set())
 
-        # Until it is committed, the volume still has the file that it has taken away.
+        # Until another mount has committed its rename, the volume still has the file that this rename has taken away.
         alternatives |= {rival.seen[path] for other, rival in self.list_uncommitted() if other is not mount and path in rival.vacated}
         changes.filled.add(path)
         self.write(path, data, mount)

@@ -97,6 +97,25 @@ class AnyMount:
                 writer.communicate(f"{names}; {way}; os.kill(os.getpid(), 9)".encode())
                 self.wait_published(f"download-{i}", HALF)
 
+    def test_notes_find_the_data_of_a_file_that_was_committed_empty_before_a_restart(self) -> None:
+        for order in "restart, note", "note, restart":
+            with self.subTest(order):
+                self.write(order, b"")
+                self.node.cli("commit", self.top)
+                writer = self.begin_save(order)
+
+                for step in order.split(", "):
+                    if step == "note":
+                        self.write(f"note of {order}", REST)
+                        self.wait_published(f"note of {order}", REST)
+                    else:
+                        self.node.kill()
+                        self.node.start().wait_cluster()
+
+                writer.kill()
+                writer.wait()
+                self.wait_published(order, HALF)
+
     def test_a_log_is_no_note(self) -> None:
         writer = self.begin_save("new")
         writer.communicate(f"open('{self.top}/log', 'ab', buffering=0).write(b'saving'); os.kill(os.getpid(), 9)".encode())

@@ -47,8 +47,8 @@ enum replica_view_file_state {
     REPLICA_VIEW_FILE_CLEAN,          /* It has neither a dirty draft nor a mark. */
     REPLICA_VIEW_FILE_NEW,            /* Its draft replaces no committed version. */
     REPLICA_VIEW_FILE_CHANGED,        /* Its draft replaces one, also if that was removed or renamed first. */
-    REPLICA_VIEW_FILE_UNFINISHED_NEW, /* as NEW, with the mark */
-    REPLICA_VIEW_FILE_UNFINISHED,     /* as CHANGED, with the mark */
+    REPLICA_VIEW_FILE_UNFINISHED_NEW, /* It has the mark, and replaces no version or an empty one. */
+    REPLICA_VIEW_FILE_UNFINISHED,     /* It has the mark, and replaces any other version. */
     REPLICA_VIEW_FILE_ABANDONED,
 };
 

@@ -257,6 +257,16 @@ int view_previous_has_data(const struct view_change *change, bool *ret_has)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+int view_previous_is_empty(const struct view_change *change, bool *ret_is)
+{
+    struct replica_version version = {0};
+
+    const int rv = find_previous(change->view, &change->name, &change->newest, &version);
+    *ret_is = rv == 0 && version.entry.size == 0;
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 int view_previous_leave_out(struct view_change *change)
 {
     struct replica_view *view = change->view;

@@ -85,29 +85,50 @@ static int find_draft_record(struct replica_view *view, struct replica_path path
     return is_draft || view_unfinished_is_marked(view, &draft->record) ? 0 : REPLICA_E_NOTFOUND;
 }
 
+static int find_state(struct replica_view *view, const struct draft_record *draft,
+                      enum replica_view_file_state *ret_state)
+{
+    const struct view_record *record = &draft->record;
+    const bool has_base = record->base_generation != 0 || !replica_stamp_is_zero(&record->base);
+
+    if (record->wait == VIEW_WAIT_ABANDONED) {
+        *ret_state = REPLICA_VIEW_FILE_ABANDONED;
+        return 0;
+    }
+    if (record->wait != VIEW_WAIT_UNFINISHED) {
+        *ret_state = has_base ? REPLICA_VIEW_FILE_CHANGED : REPLICA_VIEW_FILE_NEW;
+        return 0;
+    }
+
+    *ret_state = REPLICA_VIEW_FILE_UNFINISHED_NEW;
+    if (!has_base && record->origin.path.size == 0)
+        return 0;
+
+    /* An empty version needs no protection. mkstemp(3) leaves one, which may be committed before the save begins. */
+    const struct view_change change = {.view = view, .name = draft->name, .newest = *record};
+    bool is_empty = false;
+
+    const int rv = view_previous_is_empty(&change, &is_empty);
+    if (!is_empty)
+        *ret_state = REPLICA_VIEW_FILE_UNFINISHED;
+    return rv;
+}
+
 int replica_view_unfinished_state(struct replica_view *view, struct replica_path path,
                                   enum replica_view_file_state *ret_state)
 {
     struct draft_record draft;
-    const struct view_record *record = &draft.record;
 
-    const int rv = find_draft_record(view, path, &draft);
-    view_record_close(&draft.record);
-    if (rv != 0 && rv != REPLICA_E_NOTFOUND)
-        return rv;
-
-    const bool has_base = record->base_generation != 0 || !replica_stamp_is_zero(&record->base);
-    if (rv == REPLICA_E_NOTFOUND)
+    int rv = find_draft_record(view, path, &draft);
+    if (rv == 0) {
+        rv = find_state(view, &draft, ret_state);
+    } else if (rv == REPLICA_E_NOTFOUND) {
         *ret_state = REPLICA_VIEW_FILE_CLEAN;
-    else if (record->wait == VIEW_WAIT_ABANDONED)
-        *ret_state = REPLICA_VIEW_FILE_ABANDONED;
-    else if (record->wait == VIEW_WAIT_UNFINISHED && (has_base || record->origin.path.size > 0))
-        *ret_state = REPLICA_VIEW_FILE_UNFINISHED;
-    else if (record->wait == VIEW_WAIT_UNFINISHED)
-        *ret_state = REPLICA_VIEW_FILE_UNFINISHED_NEW;
-    else
-        *ret_state = has_base ? REPLICA_VIEW_FILE_CHANGED : REPLICA_VIEW_FILE_NEW;
-    return 0;
+        rv = 0;
+    }
+
+    view_record_close(&draft.record);
+    return rv;
 }
 
 static int is_superseded(struct replica_view *view, const struct replica_target_name *name, bool *ret_is)

@@ -72,6 +72,11 @@ class TwoMounts(unittest.TestCase):
         self.voter.cli("get", self.volume, "/", directory)
         return directory
 
+    def published_mtimes(self, *names):
+        """A new mount is exact, whereas a reload may add a microsecond."""
+        with mounted(self.voter, self.volume, name=f"{self.volume}-new") as top:
+            return [os.stat(f"{top}/d/{name}").st_mtime_ns for name in names]
+
 
 @mounts
 class Conflicts(TwoMounts):
@@ -125,6 +130,44 @@ class Conflicts(TwoMounts):
         for name in "early", "late":
             self.assertEqual((os.listdir(f"{self.a}/{name}"), os.stat(f"{self.a}/{name}").st_mode & 0o777), (["new"], 0o700), name)
             self.assertIn(name.encode(), warnings)
+
+    def test_a_chmod_reaches_what_another_writer_has_renamed(self):
+        def prepare(top):
+            subprocess.run("umask 022; mkdir run; echo secret | tee key run/a run/b; touch -r run/a run/b", shell=True, cwd=top, check=True)
+
+        self.begin(prepare)
+        mtimes = self.published_mtimes("run")
+        self.run_in_both("mv key moved; mv run done", "chmod go= key run run/b; chown 7 key")
+
+        modes = {"moved": 0o600, "done": 0o700, "done/a": 0o644, "done/b": 0o600}
+        self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in modes}, modes)
+        self.assertEqual((os.stat(f"{self.a}/moved").st_uid, self.published_mtimes("done")), (7, mtimes))
+        self.assertEqual(sorted(os.listdir(self.a)), ["done", "moved"])
+
+    def split(self, *names):
+        """Both mounts show only the remainder of each directory, with the file `new`."""
+        self.begin(lambda top: [os.mkdir(f"{top}/{name}", 0o700) for name in names])
+        for name in names:
+            os.rmdir(f"{self.a}/{name}")
+            write(f"{self.b}/{name}/new", b"new")
+        self.second.cli("commit", self.b)
+        self.first.cli("commit", self.a)
+        self.first.cli("reload", self.a)
+        self.second.cli("reload", self.b)
+
+    def test_a_change_in_a_split_directory_moves_no_other_mtime(self):
+        self.split("overwritten", "added", "closed", "touched")
+        names = ".", "overwritten", "closed"
+        before = self.published_mtimes(*names)
+
+        self.run_in_both("echo again > overwritten/new; touch added/more; chmod 500 closed; touch touched", "true")
+        self.assertEqual(self.published_mtimes(*names), before)
+
+    def test_a_write_in_a_split_directory_undoes_no_chmod(self):
+        self.split("early", "late")
+        self.run_in_both("chmod 755 early; touch late/more", "touch early/more; chmod 755 late")
+
+        self.assertEqual([os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in ("early", "late")], [0o755, 0o755])
 
     def test_a_reload_does_not_bring_back_a_split_directory_that_has_moved(self):
         self.begin(lambda top: (os.makedirs(f"{top}/run/logs"), write(f"{top}/run/logs/out", b"old")))

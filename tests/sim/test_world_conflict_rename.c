@@ -246,6 +246,71 @@ static void another_writers_mode_follows_a_rename(void **state)
     }
 }
 
+static void a_mode_follows_another_writers_renames(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < 16; i++) {
+        const bool is_whole = i & 1, is_explicit = i & 2, reloads = i & 4, has_appended = i & 8;
+        begin("run/key", "secret\n");
+        edit(STALE, set_mode, (struct change){.path = "run/key", .mode = 0600});
+        edit(STALE, set_mode, (struct change){.path = "run", .mode = 0700});
+
+        edit(OTHER, is_whole ? rename_whole : rename_by_name, (struct change){.path = "run", .to = "done"});
+        commit(OTHER);
+        edit(OTHER, rename_by_name, (struct change){.path = "done/key", .to = "done/kept"});
+        commit(OTHER);
+        if (has_appended)
+            append(OTHER, "done/kept", "more\n");
+        commit(OTHER);
+
+        if (reloads)
+            reload(STALE);
+        commit_with(STALE, is_explicit ? REPLICA_COMMIT_REQUESTED : REPLICA_COMMIT_TIMER);
+
+        see("done/kept", has_appended ? "secret\nmore\n" : "secret\n");
+        assert_int_equal(mode_of("done/kept"), 0600);
+        assert_int_equal(mode_of("done"), 0700);
+        assert_int_equal(mode_of("run"), 0);
+        assert_int_equal(lost_versions(), 0);
+        end();
+    }
+}
+
+static void a_mode_reaches_both_names_if_both_writers_rename(void **state)
+{
+    (void)state;
+    begin("key", "secret");
+    edit(OTHER, rename_by_name, (struct change){.path = "key", .to = "theirs"});
+    commit(OTHER);
+
+    edit(STALE, set_mode, (struct change){.path = "key", .mode = 0600});
+    rename_file("key", "ours");
+    commit(STALE);
+
+    assert_int_equal(mode_of("theirs"), 0600);
+    assert_int_equal(mode_of("ours"), 0600);
+    assert_int_equal(lost_versions(), 0);
+    end();
+}
+
+static void a_mode_opens_no_other_file_at_the_new_name(void **state)
+{
+    (void)state;
+    begin("notes", "public");
+    edit(OTHER, rename_by_name, (struct change){.path = "notes", .to = "key"});
+    commit(OTHER);
+    save(OTHER, "key", "secret");
+    commit(OTHER);
+    const uint32_t mode = mode_of("key");
+
+    edit(STALE, set_mode, (struct change){.path = "notes", .mode = 0777});
+    commit(STALE);
+
+    see("key", "secret");
+    assert_int_equal(mode_of("key"), mode);
+    end();
+}
+
 static void another_writers_mode_survives_links_and_overwrites(void **state)
 {
     (void)state;
@@ -372,6 +437,9 @@ int main(void)
         cmocka_unit_test(a_change_after_a_graft_back_is_no_save),
         cmocka_unit_test(a_commit_around_a_graft_back_loses_no_file),
         cmocka_unit_test(another_writers_mode_follows_a_rename),
+        cmocka_unit_test(a_mode_follows_another_writers_renames),
+        cmocka_unit_test(a_mode_reaches_both_names_if_both_writers_rename),
+        cmocka_unit_test(a_mode_opens_no_other_file_at_the_new_name),
         cmocka_unit_test(another_writers_mode_survives_links_and_overwrites),
         cmocka_unit_test(a_rotated_log_loses_the_permissions_that_another_writer_has_withdrawn),
         cmocka_unit_test(an_append_merges_however_its_file_has_gone_away_and_back),

@@ -32,7 +32,6 @@ bool replica_view_writes_settle(const struct replica_view *view, const struct re
 /* The part of a file's history that our truncations have not seen. */
 struct replica_view_writes_history {
     const struct replica_volume *volume;
-    struct replica_contents *contents;
     struct replica_path path;
     /* The result, whose items the caller frees: one write for the version that they saw, and all later ones. Those that no op lists are UNKNOWN. */
     struct replica_writes theirs;

@@ -209,6 +209,9 @@ int replica_volume_commits(struct replica_volume *volume, uint64_t before_seq, s
                            void *context);
 /* The dot at a place in the order. Errors: NOTFOUND. */
 int replica_volume_at(const struct replica_volume *volume, uint64_t apply_seq, struct replica_dot *ret_dot);
+/* Walks the ops of the delta at that place, as replica_ops_each does. Errors: also NOTFOUND, and those of replica_delta_ops. */
+int replica_volume_each_op(const struct replica_volume *volume, uint64_t apply_seq,
+                           int (*visit)(void *context, const struct replica_op *op), void *context);
 
 /* Aborts if the stages of the volume's deltas do not hold what the opening comment says. For tests, between
  * calls. */

@@ -628,7 +628,11 @@ int view_record_put(struct replica_view *view, const struct replica_target_name 
 /* The same for a change that reuses a file's data, such as either end of a move. kept: see view_rename_is_kept. */
 int view_record_move(struct replica_view *view, const struct replica_target_name *name, bool tombstone,
                      const struct replica_entry *entry, bool kept, struct replica_kv_batch *log);
-/* The same for a change of the file that is there, which stays unfinished if it is. */
+/* Writes the entry with which a directory is shown only because of the files in it. No program sees a change, so it counts as an
+ * edit, and moves no mtime. */
+int view_record_revive(struct replica_view *view, const struct replica_target_name *name,
+                       const struct replica_entry *directory, struct replica_kv_batch *log);
+/* As view_record_move, for a change of the file that is there, which stays unfinished if it is. */
 int view_record_continue(struct replica_view *view, const struct replica_target_name *name,
                          const struct replica_entry *entry, bool kept, struct replica_kv_batch *log);
 /* Puts a tombstone that a commit may withhold. directory: the last entry of one, or NULL. */

@@ -1,5 +1,6 @@
 /* An op has a whole entry, with the attributes that its view saw. On a local disk, a file keeps its mode and owner when it is
- * overwritten, renamed or linked. So if another writer has run `chmod 600` on the file, our op must not make it readable again. */
+ * overwritten, renamed or linked. So if another writer has run `chmod 600` on the file, our op must not make it readable again.
+ * Likewise, our own `chmod 600` must reach a file that another writer has renamed. */
 #include "view/view_reconcile.h"
 
 #include "replica/error.h"
@@ -34,7 +35,6 @@ static int find_source(struct replica_reconciliation *reconciliation, struct rep
         rv = view_sides_find(reconciliation, source);
 
     view_record_close(&record);
-    source->op.path = (struct replica_path){"", 0}; /* It is the caller's. */
     return rv;
 }
 
@@ -55,21 +55,62 @@ static void withdraw_permissions(struct replica_entry *entry, const struct repli
     entry->mode &= ~(before->mode & ~theirs->mode & PERMISSIONS);
 }
 
+/* Only its data shows that two versions are the same file. */
+static bool is_same_file(const struct replica_entry *a, const struct replica_entry *b)
+{
+    return a->kind == REPLICA_KIND_FILE && a->size > 0 && view_sides_have_same_data(a, b);
+}
+
+/* Gives the entry what has changed between two versions at another path. In doubt, that change may concern another file, so it must
+ * not open this one. */
+static void carry_over(struct replica_entry *entry, const struct replica_entry *before,
+                       const struct replica_entry *after, bool is_certain)
+{
+    if (is_certain || !is_more_open(after, before))
+        view_merge_attributes(entry, before, after);
+    else
+        withdraw_permissions(entry, before, after);
+}
+
 static void inherit_from_old_path(const struct view_sides *source, struct replica_entry *entry)
 {
     const struct replica_entry *seen = &source->seen.entry, *theirs = &source->theirs.entry;
+    const bool is_certain = is_same_file(seen, theirs);
 
-    /* Only its data shows that their version is the same file. Any other one may have taken the path, so it must not open ours. */
-    const bool is_same_file =
-        seen->kind == REPLICA_KIND_FILE && seen->size > 0 && view_sides_have_same_data(seen, theirs);
-    if (!is_same_file && is_more_open(theirs, seen)) {
-        withdraw_permissions(entry, seen, theirs);
-        return;
+    if (is_certain && entry->mtime_ns == seen->mtime_ns)
+        entry->mtime_ns = theirs->mtime_ns;
+    carry_over(entry, seen, theirs, is_certain);
+}
+
+int view_attributes_follow_rename(struct replica_reconciliation *reconciliation,
+                                  const struct view_sides *sides, const struct replica_entry *ours)
+{
+    const struct replica_entry *seen = view_sides_entry(&sides->seen);
+
+    /* If the path has another file, our change goes there, as it would on a local disk. */
+    if (!sides->is_unseen || !sides->theirs.tombstone || sides->op.target != REPLICA_TARGET_PATH)
+        return 0;
+    if (seen == NULL || seen->kind != ours->kind)
+        return 0;
+    if (ours->mode == seen->mode && ours->uid == seen->uid && ours->gid == seen->gid)
+        return 0;
+
+    /* The op reports no time, so a directory keeps its mtime. */
+    struct replica_op op = {.target = REPLICA_TARGET_PATH, .times.are_given = true};
+    struct replica_version moved = {0};
+
+    const int rv = view_renamed_find(reconciliation, sides->op.path, &op.path, &moved);
+    if (rv == 0 && moved.entry.kind == seen->kind) {
+        op.base = moved.stamp;
+        op.entry = moved.entry;
+        carry_over(&op.entry, seen, ours, is_same_file(seen, &moved.entry));
+        withdraw_permissions(&op.entry, seen, ours);
+        if (!replica_entry_equal(&op.entry, &moved.entry))
+            view_reconcile_change_theirs(reconciliation, op, moved.written_ms);
     }
 
-    if (is_same_file && entry->mtime_ns == seen->mtime_ns)
-        entry->mtime_ns = theirs->mtime_ns;
-    view_merge_attributes(entry, seen, theirs);
+    replica_version_close(&moved);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 /* Both have created the directory. `mkdir -p` would have left theirs alone, but we may have closed ours on purpose. */
@@ -83,7 +124,7 @@ static void share_directory(const struct replica_entry *theirs, struct replica_e
         withdraw_permissions(entry, &created, theirs);
 }
 
-static void inherit_in_place(const struct view_sides *sides, bool is_same_file, struct replica_entry *entry)
+static void inherit_in_place(const struct view_sides *sides, bool has_stayed, struct replica_entry *entry)
 {
     const struct replica_entry *seen = view_sides_entry(&sides->seen),
                                *theirs = view_sides_entry(&sides->theirs);
@@ -96,7 +137,7 @@ static void inherit_in_place(const struct view_sides *sides, bool is_same_file, 
     if (!has_rival(sides, entry))
         return;
 
-    if (is_same_file)
+    if (has_stayed)
         view_merge_attributes(entry, seen, theirs);
 
     /* Even a mode of our own comes from the version that we saw, if `chmod u+x`, `sed -i` or an editor has set it. */
@@ -123,6 +164,11 @@ int view_attributes_inherit(struct replica_reconciliation *reconciliation, const
 
     if (copy.origin.path.size > 0)
         rv = find_source(reconciliation, copy.origin.path, source);
+
+    /* Both may have renamed it. */
+    if (rv == 0)
+        rv = view_attributes_follow_rename(reconciliation, source, &sides->op.entry);
+    source->op.path = (struct replica_path){"", 0}; /* It points into the copy. */
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;
 

@@ -41,6 +41,7 @@ void replica_view_reconcile_destroy(struct replica_reconciliation **reconciliati
         return;
 
     view_stranded_forget(gone);
+    view_renamed_forget(gone);
     replica_lines_join_close(&gone->join);
     replica_buffer_close(&gone->ops);
     replica_buffer_close(&gone->copies);
@@ -244,19 +245,26 @@ static void add_op(struct replica_reconciliation *reconciliation, struct replica
         reconciliation->byte_count += op->entry.size;
 }
 
+void view_reconcile_change_theirs(struct replica_reconciliation *reconciliation, struct replica_op op,
+                                  uint64_t written_ms)
+{
+    const uint64_t commit_ms = reconciliation->step->view->frozen.time_ms;
+
+    op.age_ms = commit_ms - replica_min(written_ms, commit_ms);
+    replica_op_pack(&reconciliation->copies, &op);
+    reconciliation->result.has_merged = reconciliation->result.needs_conditions = true;
+}
+
 /* They have linked our file. An op for its name would make that a file of its own, so the entry goes to their object. */
 static void change_their_object(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                                 const struct replica_entry *entry)
 {
-    const uint64_t commit_ms = reconciliation->step->view->frozen.time_ms;
     const struct replica_op op = {.target = REPLICA_TARGET_OBJECT,
                                   .object = sides->theirs.object,
                                   .base = sides->object_stamp,
-                                  .entry = *entry,
-                                  .age_ms = commit_ms - replica_min(sides->theirs.written_ms, commit_ms)};
+                                  .entry = *entry};
 
-    replica_op_pack(&reconciliation->copies, &op);
-    reconciliation->result.has_merged = true;
+    view_reconcile_change_theirs(reconciliation, op, sides->theirs.written_ms);
 }
 
 /* Changes the op's entry as the verdict says. A verdict that turns out to be impossible or needless is replaced. */
@@ -297,6 +305,12 @@ static int settle_attributes(struct replica_reconciliation *reconciliation, cons
     /* Such a commit is published as it is, or not at all. */
     if (reconciliation->policy == REPLICA_RECONCILE_STRICT)
         return 0;
+
+    if (!op->tombstone && entry_intent_continues(&sides->intent)) {
+        const int rv = view_attributes_follow_rename(reconciliation, sides, &sides->op.entry);
+        if (rv != 0)
+            return rv;
+    }
 
     if (!view_verdict_keeps_op(verdict))
         view_attributes_close_removed(reconciliation, sides);

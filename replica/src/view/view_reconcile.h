@@ -3,7 +3,8 @@
  *   view_reconcile.c   walks the op list, and carries the verdicts out
  *   view_sides.c       finds the three versions of a target
  *   view_return.c      a file that a rename has brought back
- *   view_attributes.c  another writer's attributes survive our rename or overwrite
+ *   view_attributes.c  attributes survive the other side's rename or overwrite
+ *   view_renamed.c     where another writer has moved a file
  *   view_detach.c      hard links whose names another writer has changed
  *   view_verdict.c     the rules
  *   view_database.c    the rule for a database and its journals
@@ -43,7 +44,8 @@ struct replica_reconciliation {
     struct replica_path parent;
     struct replica_directory_time parent_time;
 
-    struct replica_table objects; /* of view_stranded.c */
+    struct replica_table objects;  /* of view_stranded.c */
+    struct replica_table arrivals; /* of view_renamed.c */
 
     struct replica_lines_join join; /* for the op at `offset` */
     bool has_given_up;
@@ -72,6 +74,12 @@ static inline struct replica_target_name view_name_of_op(const struct replica_op
 {
     return (struct replica_target_name){.target = op->target, .path = op->path, .object = op->object};
 }
+
+/* view_reconcile.c */
+
+/* Adds an op that gives another writer's version a new entry with the same data. An op of the view for that target takes precedence. */
+void view_reconcile_change_theirs(struct replica_reconciliation *reconciliation, struct replica_op op,
+                                  uint64_t written_ms);
 
 /* view_sides.c */
 
@@ -118,11 +126,23 @@ int view_return_resolve(struct replica_reconciliation *reconciliation, struct vi
  * from `source`, which the caller zeroes before and closes afterwards. */
 int view_attributes_inherit(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                             struct view_sides *source, struct replica_entry *entry);
+/* Our view has made `ours` of sides->seen. If another writer has renamed that file or directory, this adds an op that gives our change
+ * of its mode or owner to the new name. */
+int view_attributes_follow_rename(struct replica_reconciliation *reconciliation,
+                                  const struct view_sides *sides, const struct replica_entry *ours);
 /* Gives our removal of a directory the attributes that it has in the volume. The op then borrows from `sides`. */
 void view_attributes_keep_in_removal(const struct view_sides *sides, struct replica_op *removal);
 /* For an op that yields. If it would have closed a directory that they have removed, the commit repeats that removal with our attributes. */
 void view_attributes_close_removed(struct replica_reconciliation *reconciliation,
                                    const struct view_sides *sides);
+
+/* view_renamed.c */
+
+/* Follows what the volume last had at `path` to the name that it has now. That path is borrowed until view_renamed_forget. The caller
+ * closes the version in any case. Errors: NOTFOUND (it is gone, or has left the view, or that is unknown). */
+int view_renamed_find(struct replica_reconciliation *reconciliation, struct replica_path path,
+                      struct replica_path *ret_path, struct replica_version *ret_version);
+void view_renamed_forget(struct replica_reconciliation *reconciliation);
 
 /* view_detach.c */
 

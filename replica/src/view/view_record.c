@@ -482,6 +482,7 @@ struct record_change {
     struct replica_path from;             /* not empty: the file moves here from that path */
     const struct replica_version *source; /* what was shown there */
     bool continues;                       /* The entry is the same file as the one at the target. */
+    bool revives;                         /* The directory is shown already, although it has no entry. */
     bool may_trail;                       /* The tombstone is a plain removal (replica/view_removals.h). */
 };
 
@@ -632,7 +633,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (rv == 0)
         view_removals_note(view, event_of(change), change->name, found == 0 ? &beneath : NULL, &record, log);
     const bool existed = found == 0 ? !beneath.tombstone : !replica_stamp_is_zero(&record.base);
-    set_intent(view, change, found == 0 ? &beneath : NULL, existed, &record);
+    const bool was_shown = existed || change->revives;
+    set_intent(view, change, found == 0 ? &beneath : NULL, was_shown, &record);
 
     /* The staged record has taken its base and intent from a dirty one. They are wrong once that is committed without it. */
     if (generation == view->generations.stage && found == 0 &&
@@ -650,8 +652,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     count_links(view, &unlinked, &record);
     *ret_size = write_record(view, &overlay, &record, log);
 
-    const struct view_times_change timed = {change->name, &record, change->source,
-                                            change->from, existed, change->continues};
+    const struct view_times_change timed = {change->name, &record,   change->source,
+                                            change->from, was_shown, change->continues};
     rv = view_times_note(view, &timed, log);
     if (log->failed)
         rv = REPLICA_E_NOMEM;
@@ -712,6 +714,14 @@ int view_record_continue(struct replica_view *view, const struct replica_target_
                          const struct replica_entry *entry, bool kept, struct replica_kv_batch *log)
 {
     return put_newest(view, &(struct record_change){name, entry, .kept = kept, .continues = true}, log);
+}
+
+int view_record_revive(struct replica_view *view, const struct replica_target_name *name,
+                       const struct replica_entry *directory, struct replica_kv_batch *log)
+{
+    assert(directory->kind == REPLICA_KIND_DIRECTORY);
+    return put_newest(view, &(struct record_change){name, directory, .continues = true, .revives = true},
+                      log);
 }
 
 int view_record_remove(struct replica_view *view, const struct replica_target_name *name,

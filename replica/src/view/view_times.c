@@ -4,6 +4,7 @@
 #include "replica/map_time.h"
 #include "replica/table.h"
 #include "replica/tag.h"
+#include "view/view_intent.h"
 
 #include <assert.h>
 
@@ -272,18 +273,29 @@ static int add_parent_time(struct replica_view *view, const struct replica_op_ti
     struct note note;
 
     replica_path_split(op->path, &parent, &name);
-    const int rv = find_note(view, parent, &note);
+    int rv = find_note(view, parent, &note);
 
     /* The time of an entry is published together with that entry. */
     if (rv != 0 || note.is_of_entry)
         return rv;
 
-    /* Without a note, either a graft has moved the parent with its names, or release 0.7 has written the record. */
-    if (note.generation != 0)
+    if (note.generation != 0) {
         op->times.parent = note.time;
-    else if (view_graft_over(view, parent) == NULL)
+        return 0;
+    }
+
+    /* Without a note, the op changes no name, or a graft has moved the parent with its names. */
+    if (estimate->parent.order == 0 || view_graft_over(view, parent) != NULL)
+        return 0;
+
+    /* Release 0.7 has written neither notes nor intents, so its records count as saves. */
+    const struct replica_target_name target = view_name_of(op->path);
+    struct entry_intent intent;
+
+    rv = view_intent_of_commit(view, &target, &intent);
+    if (rv == 0 && intent.kind != ENTRY_EDIT)
         op->times.parent = estimate->parent;
-    return 0;
+    return rv;
 }
 
 int view_times_add_to_op(struct replica_view *view, struct replica_op *op)

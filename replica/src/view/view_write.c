@@ -23,7 +23,7 @@ static int check_directory(struct replica_view *view, struct replica_path full, 
             rv = REPLICA_E_NOTDIR;
         if (rv == 0 && !written) {
             view_unseen_revive(view, full);
-            rv = view_record_put(view, &target, false, &version.entry, log);
+            rv = view_record_revive(view, &target, &version.entry, log);
         }
     }
     replica_version_close(&version);
@@ -46,9 +46,13 @@ static int check_sub(struct replica_view *view, struct replica_kv_batch *log)
             continue;
         replica_version_init(&raw);
         rv = view_record_merged(view, &target, &raw, &overlaid);
+
+        /* A removed directory may still be shown. Otherwise it comes back with its last attributes. */
+        const bool was_directory = raw.entry.kind == REPLICA_KIND_DIRECTORY;
+        if (rv == REPLICA_E_NOTFOUND && was_directory)
+            rv = check_directory(view, target.path, log);
         if (rv == REPLICA_E_NOTFOUND)
-            rv = view_record_put(view, &target, false,
-                                 raw.entry.kind == REPLICA_KIND_DIRECTORY ? &raw.entry : &entry, log);
+            rv = view_record_put(view, &target, false, was_directory ? &raw.entry : &entry, log);
         replica_version_close(&raw);
     }
     return rv;
@@ -218,6 +222,8 @@ static int put(struct replica_view *view, struct replica_path path, const struct
     } else if (rv == 0 &&
                (existing.entry.kind == REPLICA_KIND_DIRECTORY) != (entry->kind == REPLICA_KIND_DIRECTORY)) {
         rv = entry->kind == REPLICA_KIND_DIRECTORY ? REPLICA_E_EXISTS : REPLICA_E_ISDIR;
+    } else if (rv == 0 && entry->kind == REPLICA_KIND_DIRECTORY && path.size > 0) {
+        rv = check_directory(view, full, log);
     }
 
     /* The writes to a file that stays are admitted one by one. A restore may copy before it removes, so only its commit

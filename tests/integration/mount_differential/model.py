@@ -31,7 +31,6 @@ class File:
     all_names: set[str] = field(default_factory=set)  # Every name that it has had.
     was_linked: bool = False  # It has had several names.
     is_stale: bool = False
-    has_returned: bool = False  # The other node has removed this directory, and a local change below it has kept it.
     has_exact_times: bool = True  # False where POSIX or docs/reference/mount.md leave open when the times change, as after a store to a mapping.
     ctimes_ns: tuple[int, int] | None = None  # The actual and the expected ctime when they were last compared.
 
@@ -56,10 +55,6 @@ class Model:
     def file_of(self, status: os.stat_result) -> File | None:
         """None for a file on a tmpfs inside the tree."""
         return self.files.get(inode_of(status))
-
-    def has_returned_child(self, directory: File) -> bool:
-        """Any write below that child creates it again, and so changes this directory's mtime. That is an open defect in docs/reference/guarantees.md."""
-        return any(file.has_returned and path.rpartition("/")[0] in directory.names for path, file in self.paths.items())
 
     def scan(self) -> None:
         """Call this after names have changed."""
@@ -99,10 +94,10 @@ class Reload:
 
     def _stays_directory(self, path: str) -> bool:
         """A removed directory returns with its last attributes (docs/internals/merge-rule.md). The model knows them only if they have not changed,
-        and no other file has had the directory's path in between. The next write below it creates it again, with those attributes."""
-        original = self.model.paths[path]
-        if path in self.copy.paths and not original.has_returned:
+        and no other file has had the directory's path in between."""
+        if path in self.copy.paths:
             return self.copy.paths[path].kind == stat.S_IFDIR
+        original = self.model.paths[path]
         return all(self.origins.get(file) is original and file.status().st_mode == original.status().st_mode
                    for file in self.copy.files.values() if path in file.all_names)
 
@@ -111,8 +106,6 @@ class Reload:
         for path in uncommitted:
             after.pop(path, None)
             if path in self.before:
-                for above in ancestors(path):
-                    self.model.paths[above].has_returned |= above not in after
                 after |= {kept: self.before[kept] for kept in (*ancestors(path), path) if kept not in after}
         self.after = dict(sorted(after.items()))
         self.kept = {entry.inode: self.model.paths[path] for path, entry in self.after.items() if self._is_same_file(path)}
@@ -167,8 +160,6 @@ class Reload:
         self.model.scan()
         for path, file in self.model.paths.items():
             self._inherit(file, self.after[path], old.get(path))
-            if file.has_returned:
-                self.model.paths[path.rpartition("/")[0]].has_exact_times = False
         for path, theirs in self.copy.paths.items():  # A directory shows the time at which a change to one of its entries was reloaded.
             parent = self.model.paths.get(os.path.dirname(path))
             if parent is not None and self.copied_ctimes_ns.get(theirs) != theirs.status().st_ctime_ns:

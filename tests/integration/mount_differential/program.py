@@ -297,7 +297,7 @@ class Program:
             file = self.file_at(pair, call[1], follow)
             result = self.call(pair, *call, *(() if call[0] == "chmod" else (follow,)))
         if call[0] == "utime" and result is None and file is not None and all(mapping.file is not file for mapping in self.mappings):
-            file.has_exact_times = not self.model.has_returned_child(file)
+            file.has_exact_times = True
 
     def use_xattrs(self) -> None:
         """A mount does not keep the extended attributes of an unlinked file (docs/reference/mount.md)."""

@@ -426,6 +426,30 @@ int replica_volume_at(const struct replica_volume *volume, uint64_t apply_seq, s
     return rv;
 }
 
+int replica_volume_each_op(const struct replica_volume *volume, uint64_t apply_seq,
+                           int (*visit)(void *context, const struct replica_op *op), void *context)
+{
+    struct replica_buffer record = {0}, ops = {0};
+    struct replica_delta delta;
+    struct replica_dot dot;
+    const uint8_t *list = NULL;
+    size_t n = 0;
+
+    int rv = replica_volume_at(volume, apply_seq, &dot);
+    if (rv == 0)
+        rv = replica_volume_read(volume, &dot, &record);
+    if (rv == 0)
+        rv = replica_delta_decode(record.data, record.size, &delta);
+    if (rv == 0)
+        rv = replica_delta_ops(&delta, volume->contents, &ops, &list, &n);
+    if (rv == 0)
+        rv = replica_ops_each(list, n, visit, context);
+
+    replica_buffer_close(&record);
+    replica_buffer_close(&ops);
+    return rv;
+}
+
 typedef int (*commit_visit_fn)(void *context, uint64_t apply_seq, bool committed,
                                const struct replica_delta *delta);
 

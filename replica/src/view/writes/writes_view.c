@@ -158,23 +158,7 @@ static int note_source(void *context, const struct replica_op *op)
 
 static int read_commit(struct walk *walk, int (*visit)(void *context, const struct replica_op *op))
 {
-    struct replica_buffer record = {0}, ops = {0};
-    struct replica_delta delta;
-    struct replica_dot dot;
-    const uint8_t *list = NULL;
-    size_t n = 0;
-    int rv = replica_volume_at(walk->history->volume, walk->version.apply_seq, &dot);
-    if (rv == 0)
-        rv = replica_volume_read(walk->history->volume, &dot, &record);
-    if (rv == 0)
-        rv = replica_delta_decode(record.data, record.size, &delta);
-    if (rv == 0)
-        rv = replica_delta_ops(&delta, walk->history->contents, &ops, &list, &n);
-    if (rv == 0)
-        rv = replica_ops_each(list, n, visit, walk);
-    replica_buffer_close(&record);
-    replica_buffer_close(&ops);
-    return rv;
+    return replica_volume_each_op(walk->history->volume, walk->version.apply_seq, visit, walk);
 }
 
 /* Goes to the path from which a rename or a first link has taken walk->version. Errors: NOTFOUND (there is none). */

@@ -393,9 +393,7 @@ static int make_plan(struct merge *merge, struct replica_view *view)
     struct mount_unpublished *file = merge->file;
     struct node_mount *mount = file->mount;
     struct replica_view_writes_history history = {
-        .volume = gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume),
-        .contents = node_get_contents(mount->node),
-        .path = merge->path};
+        .volume = gossip_peer_volume(node_get_peer(mount->node), &mount->origin.volume), .path = merge->path};
     pthread_mutex_lock(&mount->inodes.lock);
     mount_shared_writes_settle(file);
     struct replica_writes ours = {.committed = file->writes.committed};

@@ -169,6 +169,15 @@ class Conflicts(TwoMounts):
 
         self.assertEqual([os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in ("early", "late")], [0o755, 0o755])
 
+    def test_an_uncommitted_write_in_a_split_directory_hides_no_chmod(self):
+        self.split("written", "closed")
+        subprocess.run("touch written/more; chmod 500 closed", shell=True, cwd=self.b, check=True)
+        subprocess.run("chmod 755 written; touch closed/more", shell=True, cwd=self.a, check=True)
+        self.commit(self.first)
+
+        self.second.cli("reload", self.b)
+        self.assertEqual([os.stat(f"{self.b}/{name}").st_mode & 0o777 for name in ("written", "closed")], [0o755, 0o500])
+
     def test_a_reload_does_not_bring_back_a_split_directory_that_has_moved(self):
         self.begin(lambda top: (os.makedirs(f"{top}/run/logs"), write(f"{top}/run/logs/out", b"old")))
         shutil.rmtree(f"{self.a}/run")

@@ -62,6 +62,9 @@
     X(CONFLICT_WITHOUT_CONDITIONS, "a commit that depends on the volume's data is conditional")              \
     X(CONFLICT_FORGET_SEEN, "a record remembers the file that its change was made to")                       \
     X(CONFLICT_FORGET_DIVERGENCE, "a view remembers where its commit differs from what it shows")            \
+    X(CONFLICT_FORGET_THEIR_MODE, "another writer's chmod survives an overwrite or a rename")                \
+    X(CONFLICT_MODE_MISSES_RENAME, "a chmod follows another writer's rename")                                \
+    X(CONFLICT_MODE_OPENS_OTHER_FILE, "a chmod that may concern another file grants nothing")                \
     X(CONFLICT_WITHOUT_COPY, "a file that conflicts is committed to lost+found")                             \
     X(CONFLICT_JOURNALS_APART, "a database and its journals conflict as one")
 #define REPLICA_MUTANT_TABLE_GROUP(X)                                                                        \

@@ -697,7 +697,7 @@ bool view_snapshot_is_blind(const struct replica_view *view, const struct view_g
 void view_snapshot_reloaded(struct replica_view *view);
 
 /* view_void.c. A reload searches for records that hide a path of the snapshot although they change nothing, and deletes them. */
-void view_void_note(struct replica_view *view);         /* There may be a tombstone without a base. */
+void view_void_note(struct replica_view *view); /* There may be a tombstone without a base, or a revival. */
 void view_void_begin_search(struct replica_view *view); /* What lies beneath the records has changed. */
 /* Looks at `max` records: AGAIN until 0. Errors: CORRUPT, IO, NOMEM. */
 int view_void_uncover(struct replica_view *view, size_t max, struct replica_kv_batch *log);

@@ -4,6 +4,7 @@
 #include "view/view_reconcile.h"
 
 #include "replica/error.h"
+#include "replica/mutant.h"
 #include "view/view_select.h"
 
 #include <assert.h>
@@ -66,7 +67,7 @@ static bool is_same_file(const struct replica_entry *a, const struct replica_ent
 static void carry_over(struct replica_entry *entry, const struct replica_entry *before,
                        const struct replica_entry *after, bool is_certain)
 {
-    if (is_certain || !is_more_open(after, before))
+    if (is_certain || !is_more_open(after, before) || REPLICA_MUTANT(CONFLICT_MODE_OPENS_OTHER_FILE))
         view_merge_attributes(entry, before, after);
     else
         withdraw_permissions(entry, before, after);
@@ -90,7 +91,7 @@ int view_attributes_follow_rename(struct replica_reconciliation *reconciliation,
     /* If the path has another file, our change goes there, as it would on a local disk. */
     if (!sides->is_unseen || !sides->theirs.tombstone || sides->op.target != REPLICA_TARGET_PATH)
         return 0;
-    if (seen == NULL || seen->kind != ours->kind)
+    if (seen == NULL || seen->kind != ours->kind || REPLICA_MUTANT(CONFLICT_MODE_MISSES_RENAME))
         return 0;
     if (ours->mode == seen->mode && ours->uid == seen->uid && ours->gid == seen->gid)
         return 0;
@@ -153,7 +154,7 @@ int view_attributes_inherit(struct replica_reconciliation *reconciliation, const
     /* A hard link's attributes are those of its object, which has its own op. */
     if (entry->kind != REPLICA_KIND_FILE && entry->kind != REPLICA_KIND_DIRECTORY)
         return 0;
-    if (!sides->is_unseen && !sides->intent.is_moved)
+    if ((!sides->is_unseen && !sides->intent.is_moved) || REPLICA_MUTANT(CONFLICT_FORGET_THEIR_MODE))
         return 0;
 
     const struct replica_target_name name = view_name_of_op(&sides->op);

@@ -645,7 +645,7 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
     if (change->name->target == REPLICA_TARGET_PATH)
         view_limit_note(view, change->name->path, !change->tombstone - existed,
                         generation != view->generations.stage);
-    if (record.tombstone && replica_stamp_is_zero(&record.base))
+    if ((record.tombstone || change->revives) && replica_stamp_is_zero(&record.base))
         view_void_note(view);
     if (change->name->target == REPLICA_TARGET_PATH && !existed && !record.tombstone)
         view_refused_note_creation(view, change->name->path, log);

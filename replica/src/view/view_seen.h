@@ -19,4 +19,13 @@ void view_seen_set(const struct replica_view *view, const struct view_record *be
 int view_seen_find(const struct replica_view *view, const struct replica_target_name *name,
                    struct replica_version *ret_seen);
 
+/* Whether a change without a base has revived a directory (view_record_revive), and perhaps edited it. */
+static inline bool view_seen_is_revival(const struct replica_entry *entry, const struct entry_intent *intent)
+{
+    return entry->kind == REPLICA_KIND_DIRECTORY && intent->kind == ENTRY_EDIT;
+}
+/* Finds the entry with which that directory was shown. Errors: CORRUPT, IO, NOMEM. */
+int view_seen_find_remainder(const struct replica_view *view, struct replica_path full,
+                             struct replica_version *ret_seen);
+
 #endif

@@ -182,25 +182,6 @@ static int find_in_history(const struct replica_reconciliation *reconciliation, 
     return 0;
 }
 
-/* The view has changed the remainder of a removed directory, which has the entry of that removal. A reload may have brought later
- * versions since. */
-static int find_remainder(const struct replica_reconciliation *reconciliation, const struct replica_op *op,
-                          struct replica_version *ret_seen)
-{
-    const struct replica_view *view = reconciliation->step->view;
-    const struct replica_target_name name = view_name_of_op(op);
-    const struct replica_map map = view_map(view);
-
-    int rv = read_at(reconciliation, &map, &name, view->info.options.snapshot, ret_seen);
-    for (size_t i = 0; rv == 0 && !ret_seen->tombstone && i < VIEW_VERSIONS_MAX; i++)
-        rv = read_at(reconciliation, &map, &name, ret_seen->apply_seq - 1, ret_seen);
-
-    if (ret_seen->entry.kind != REPLICA_KIND_DIRECTORY)
-        map_show_default_directory(ret_seen);
-    ret_seen->tombstone = false;
-    return rv;
-}
-
 static int find_seen(struct replica_reconciliation *reconciliation, struct view_sides *sides)
 {
     struct replica_view *view = reconciliation->step->view;
@@ -208,8 +189,8 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
     int rv = REPLICA_E_NOTFOUND;
 
     if (replica_stamp_is_zero(&op->base)) {
-        if (!op->tombstone && op->entry.kind == REPLICA_KIND_DIRECTORY && sides->intent.kind == ENTRY_EDIT)
-            return find_remainder(reconciliation, op, &sides->seen);
+        if (!op->tombstone && view_seen_is_revival(&op->entry, &sides->intent))
+            return view_seen_find_remainder(view, op->path, &sides->seen);
 
         sides->seen.tombstone = true;
         return 0;

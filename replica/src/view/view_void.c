@@ -2,8 +2,12 @@
  * still hide the file that another node has put there since, such as the write-ahead log of a database that this view has only read.
  * So a reload deletes the records of a void name if the new snapshot shows something at it.
  *
+ * A revived directory (view_record_revive) is void in the same way, once another writer has revived it too. Its record would hide
+ * that writer's `chmod`.
+ *
  * The records of other void names stay, because view_salvage.c learns the order of changes from them. */
 #include "view/view_reconcile.h"
+#include "view/view_seen.h"
 #include "view/view_undo.h"
 #include "view/view_unfinished.h"
 
@@ -130,8 +134,33 @@ static int delete_records(struct replica_view *view, const struct replica_target
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* Whether the record is all that the view has there, and only repeats the remainder of a directory that is live in the snapshot. */
+static int check_needless_revival(struct replica_view *view, const struct replica_target_name *name,
+                                  const struct map_key *overlay, const struct view_record *record,
+                                  bool *ret_is)
+{
+    const struct replica_map map = view_map(view);
+    struct view_record older = {0};
+    struct replica_version version = {0};
+
+    int rv = view_record_newest(view, overlay, view->generations.floor, record->generation - 1, &older);
+    view_record_close(&older);
+    if (rv != REPLICA_E_NOTFOUND)
+        return rv;
+
+    rv = replica_map_get(&map, name, view->info.options.snapshot, &version);
+    if (rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY) {
+        rv = view_seen_find_remainder(view, name->path, &version);
+        *ret_is = rv == 0 && replica_entry_equal(&record->entry, &version.entry);
+    }
+
+    replica_version_close(&version);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* record: the target's newest one. */
 static int uncover_target(struct replica_view *view, const uint8_t *target, size_t n,
-                          struct replica_kv_batch *log)
+                          const struct view_record *record, struct replica_kv_batch *log)
 {
     char text[REPLICA_PATH_MAX + 1];
     struct replica_target_name name;
@@ -147,7 +176,10 @@ static int uncover_target(struct replica_view *view, const uint8_t *target, size
         return 0;
 
     view_record_key(view, &name, &overlay);
-    rv = check_void(view, &overlay, &is_void);
+    if (record->tombstone)
+        rv = check_void(view, &overlay, &is_void);
+    else
+        rv = check_needless_revival(view, &name, &overlay, record, &is_void);
     if (rv == 0 && is_void)
         rv = check_hidden(view, name.path, &is_hidden);
     if (rv == 0 && is_hidden)
@@ -169,8 +201,12 @@ static int visit_record(struct replica_view *view, const struct replica_scan *sc
     map_key_set(last, scan->rest, n);
 
     int rv = view_record_decode(scan->value, scan->value_n, &record);
-    if (rv == 0 && record.tombstone && is_private(view, &record))
-        rv = uncover_target(view, scan->rest, n, log);
+
+    /* The commit in flight needs its records. */
+    const bool is_revival = generation >= view->generations.dirty_low &&
+                            view_seen_is_revival(&record.entry, &record.trace.intent);
+    if (rv == 0 && (record.tombstone || is_revival) && is_private(view, &record))
+        rv = uncover_target(view, scan->rest, n, &record, log);
 
     view_record_close(&record);
     return rv;

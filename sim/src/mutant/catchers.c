@@ -468,6 +468,12 @@ static const char *const tests[REPLICA_MUTANT_N] = {
         "test_world_conflict_append/appended_lines_merge_after_their_base_has_expired",
     [REPLICA_MUTANT_CONFLICT_FORGET_DIVERGENCE] =
         "test_world_conflict_append/a_merged_log_survives_reloads_and_restarts",
+    [REPLICA_MUTANT_CONFLICT_FORGET_THEIR_MODE] =
+        "test_world_conflict_rename/another_writers_mode_follows_a_rename",
+    [REPLICA_MUTANT_CONFLICT_MODE_MISSES_RENAME] =
+        "test_world_conflict_rename/a_mode_follows_another_writers_renames",
+    [REPLICA_MUTANT_CONFLICT_MODE_OPENS_OTHER_FILE] =
+        "test_world_conflict_rename/a_mode_opens_no_other_file_at_the_new_name",
     [REPLICA_MUTANT_CONFLICT_WITHOUT_COPY] =
         "test_world_conflict_database/a_change_in_place_gets_a_copy_that_follows_it",
     [REPLICA_MUTANT_CONFLICT_JOURNALS_APART] =

@@ -11,6 +11,7 @@ import struct
 import subprocess
 import sys
 import threading
+import time
 import unittest
 
 from file_calls import read, write
@@ -404,6 +405,36 @@ class ChangeTimes(TwoNodes):
         self.commit()
         self.reload()
         self.assertEqual(os.stat(self.path("file")).st_ctime_ns, before)
+
+    def write_and_commit(self, name, data):
+        """Returns a time between the last write and the commit. It calls no stat, which would show the mount the final mtime."""
+        with open(self.path(name), "wb", buffering=0) as file:
+            file.write(data)
+            time.sleep(0.02)  # The two writes need different mtimes, and the kernel's clock ticks every 10 ms at most.
+            file.write(data)
+        written_ns = time.time_ns()
+        self.commit()
+        return written_ns
+
+    def test_the_commit_of_a_write_keeps_its_ctime(self):
+        for name, data in ("inline", b"data"), ("content", bytes(MIB)):
+            with self.subTest(name):
+                written_ns = self.write_and_commit(name, data)
+                self.put("log", data)
+                self.reload()
+                self.assertLessEqual(os.stat(self.path(name)).st_ctime_ns, written_ns)
+
+    def test_their_touch_advances_the_ctime_of_a_file_not_examined_since_its_commit(self):
+        for name, data in ("inline", b"data"), ("content", bytes(MIB)):
+            with self.subTest(name):
+                self.write_and_commit(name, data)
+                wait_for("the other node shows the file", lambda: os.path.exists(f"{self.theirs}/{name}"))
+                os.utime(f"{self.theirs}/{name}", ns=(1, 1))
+                touched_ns = time.time_ns()
+                self.reload()
+                status = os.stat(self.path(name))
+                self.assertEqual(status.st_mtime_ns, 1)
+                self.assertGreater(status.st_ctime_ns, touched_ns)
 
     def test_each_change_of_its_names_advances_the_ctime_once(self):
         def advances(change, names, name):

@@ -91,7 +91,7 @@ struct node_service {
     bool (*fetch_draft)(void *self,
                         const struct node_draft_fetch *fetch); /* Returns true if the fetch has begun. */
     void (*settled)(void *self, const struct replica_id *view, uint64_t draft,
-                    const struct replica_blob *blob);
+                    const struct replica_blob *blob, const int64_t *mtime_ns);
 
     /* The grace period before a shutdown (node_grace.h) */
     bool (*is_in_use)(void *self);  /* Whether a program may still save something through the service. */

@@ -204,7 +204,7 @@ static void report(struct settle *settle)
     if (settle->code == 0) {
         node->contents_dirty = true;
         NODE_SERVICES_EACH (node, settled)
-            service->hooks->settled(self, &event.view, event.draft, &event.blob);
+            service->hooks->settled(self, &event.view, event.draft, &event.blob, event.mtime_ns);
     }
     node_step(node, &event);
     replica_list_remove(&node->settling, &settle->link);

@@ -188,9 +188,10 @@ uint64_t node_mounts_share_inode(const struct node_mounts_share *share);
 /* An app has changed the bytes of the file with that inode number, or, if that is 0, of the file at path. */
 void node_mounts_written(struct node_mounts *mounts, const struct replica_id *view, struct replica_path path,
                          uint64_t number);
-/* Before the step that puts blob in the place of a draft: the bytes are the same. */
+/* Before the step that puts blob in the place of a draft: the bytes are the same. mtime_ns is borrowed, and is as
+ * in replica_view_settle. */
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
-                         const struct replica_blob *blob);
+                         const struct replica_blob *blob, const int64_t *mtime_ns);
 
 /* Returns true if the view's mount rules out a background commit now. */
 bool node_mounts_defer(struct node_mounts *mounts, const struct replica_id *view);

@@ -541,14 +541,16 @@ void node_mounts_reloaded(struct node_mounts *mounts, const struct replica_id *v
 }
 
 void node_mounts_settled(struct node_mounts *mounts, const struct replica_id *view, uint64_t draft,
-                         const struct replica_blob *blob)
+                         const struct replica_blob *blob, const int64_t *mtime_ns)
 {
     const struct replica_blob before = {.kind = REPLICA_BLOB_DRAFT, .draft = draft};
+    const uint64_t size = blob->kind == REPLICA_BLOB_CONTENT ? blob->content.length : blob->size;
+
     REPLICA_LIST_EACH (struct node_mount, mount, &mounts->all, link) {
         if (!replica_id_equal(&mount->origin.view, view))
             continue;
         mount_inodes_settled(&mount->inodes, mount_attributes_hash_blob(&mount->origin.volume, &before),
-                             mount_attributes_hash_blob(&mount->origin.volume, blob));
+                             mount_attributes_hash_blob(&mount->origin.volume, blob), size, mtime_ns);
         mount_handles_settled(mount, draft, blob);
         mount_state_commit(mount);
     }

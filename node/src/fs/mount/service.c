@@ -62,9 +62,9 @@ static void on_list_open_drafts(void *mounts, struct replica_buffer *numbers)
 }
 
 static void on_settled(void *mounts, const struct replica_id *view, uint64_t draft,
-                       const struct replica_blob *blob)
+                       const struct replica_blob *blob, const int64_t *mtime_ns)
 {
-    node_mounts_settled(mounts, view, draft, blob);
+    node_mounts_settled(mounts, view, draft, blob, mtime_ns);
 }
 
 static void on_damaged(void *mounts, const struct replica_content_id *contents, size_t n)

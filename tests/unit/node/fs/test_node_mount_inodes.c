@@ -176,10 +176,18 @@ static void a_commit_changes_no_inode(void **state)
     draft.draft = true;
     assert_int_equal(mount_inodes_init(&inodes), 0);
     f = bind(&inodes, &inodes.root, "f", draft);
-    mount_inodes_settled(&inodes, 11, 55);
+    const int64_t ctime_ns = f->ctime_ns;
+
+    content.size = 4;
+    content.mtime_ns = 7;
+    mount_inodes_settled(&inodes, 11, 55, content.size, &content.mtime_ns);
     assert_ptr_equal(bind(&inodes, &inodes.root, "f", draft), f);
+    assert_int_equal(f->found.size, content.size);
+    assert_int_equal(f->found.mtime_ns, content.mtime_ns);
+    assert_false(f->is_mtime_moving);
     assert_ptr_equal(bind(&inodes, &inodes.root, "f", content), f);
     assert_int_equal(f->number, 100);
+    assert_int_equal(f->ctime_ns, ctime_ns);
     assert_ptr_not_equal(bind(&inodes, &inodes.root, "f", file(600, 66)), f);
     mount_inodes_close(&inodes);
 }

@@ -171,7 +171,7 @@ struct mount_inode {
     bool saved_parity;      /* equal to mount_inodes.saved_parity once a rewrite has saved it */
     uint16_t restored_flags;  /* of its record in the journal of the last node */
     bool is_anchor;           /* a directory that stays, whatever the pictures show (anchor.c) */
-    bool is_mtime_moving;     /* found.mtime_ns was a draft's, so a later difference is not a new change */
+    bool is_mtime_moving;     /* Writes to a draft may have outdated found.mtime_ns and found.size. */
     uint8_t uncached_replies; /* that are still due after a change in place (cache.h) */
     bool must_expire_names;   /* at the next invalidation, for the same reason */
     uint64_t bytes_before;    /* found.bytes before a commit gave them another name */
@@ -435,7 +435,9 @@ void mount_inodes_leave_writable(struct mount_inodes *inodes, struct mount_writa
 /* Takes the lock. In a shared mount, the key is the same on all nodes (shared_locks.h). */
 void mount_inodes_lineage_set_key(struct mount_inodes *inodes, struct mount_inode *inode, uint64_t key);
 
-/* The same bytes have another name from now on. */
-void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes);
+/* A draft's bytes have another name from now on. Its size and mtime are final, so any later difference is a new change.
+ * mtime_ns is borrowed; NULL: the draft has no time of its own (REPLICA_DRAFT_DATED). */
+void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes, uint64_t size,
+                          const int64_t *mtime_ns);
 
 #endif

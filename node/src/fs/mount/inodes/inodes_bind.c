@@ -47,23 +47,28 @@ static void outdate(struct mount_inode *inode)
     inode->is_behind = inode->file != NULL;
 }
 
-/* A picture from before a commit names the bytes as they were called then. */
-static void refresh(struct mount_inodes *inodes, struct mount_inode *inode, const struct mount_found *found)
+static void refresh(struct mount_inodes *inodes, struct mount_inode *inode, const struct mount_found *shown)
 {
-    const struct mount_found before = inode->found;
-    assert(found->seen >= before.seen); /* what is known from a later picture stays */
+    const struct mount_found *before = &inode->found;
+    struct mount_found found = *shown;
+    assert(found.seen >= before->seen); /* what is known from a later picture stays */
+
+    /* A picture from before a commit still names the draft, and may lack the draft's last writes. */
+    if (before->bytes != 0 && inode->bytes_before == found.bytes) {
+        found.bytes = before->bytes;
+        found.draft = before->draft;
+        found.size = before->size;
+        found.mtime_ns = before->mtime_ns;
+    }
+
     inodes_tables_remove_draft(inodes, inode);
     inodes_tables_remove_object(inodes, inode);
-    if (inodes->records_outdated || found->apply_seq != 0) /* Any other change came through the kernel. */
-        inodes_cached_compare(inode, found);
-    inodes_ctime_refresh(inodes, inode, found);
-    if (found->kind == REPLICA_KIND_FILE && !mount_inodes_bind_has_bytes(inode, found->bytes))
+    if (inodes->records_outdated || found.apply_seq != 0) /* Any other change came through the kernel. */
+        inodes_cached_compare(inode, &found);
+    inodes_ctime_refresh(inodes, inode, &found);
+    if (found.kind == REPLICA_KIND_FILE && !mount_inodes_bind_has_bytes(inode, found.bytes))
         outdate(inode);
-    inode->found = *found;
-    if (before.bytes != 0 && inode->bytes_before == found->bytes) {
-        inode->found.bytes = before.bytes;
-        inode->found.draft = before.draft;
-    }
+    inode->found = found;
     inodes_tables_add_draft(inodes, inode);
     inodes_tables_add_object(inodes, inode);
     mount_inodes_saved_update(inodes, inode);
@@ -106,7 +111,8 @@ void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *in
     pthread_mutex_unlock(&inodes->lock);
 }
 
-void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes)
+void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t bytes, uint64_t size,
+                          const int64_t *mtime_ns)
 {
     struct mount_inode *inode, *next;
     pthread_mutex_lock(&inodes->lock);
@@ -117,7 +123,10 @@ void mount_inodes_settled(struct mount_inodes *inodes, uint64_t before, uint64_t
         inodes_tables_remove_draft(inodes, inode);
         inode->bytes_before = before;
         inode->found.bytes = bytes;
-        inode->found.draft = false;
+        inode->found.draft = inode->is_mtime_moving = false;
+        inode->found.size = size;
+        if (mtime_ns != NULL)
+            inode->found.mtime_ns = *mtime_ns;
         mount_inodes_saved_update(inodes, inode);
     }
     pthread_mutex_unlock(&inodes->lock);

@@ -144,6 +144,33 @@ class Conflicts(TwoMounts):
         self.assertEqual((os.stat(f"{self.a}/moved").st_uid, self.published_mtimes("done")), (7, mtimes))
         self.assertEqual(sorted(os.listdir(self.a)), ["done", "moved"])
 
+    def test_a_chmod_finds_its_files_in_a_renamed_tree_whose_mtimes_are_equal(self):
+        script = "umask 022; mkdir -p run/a run/b; echo same | tee run/a/f run/b/f run/log single; find run -exec touch -d @9 {} +"
+        self.begin(lambda top: subprocess.run(script, shell=True, cwd=top, check=True))
+        subprocess.run("mv single linked", shell=True, cwd=self.a, check=True)
+        self.commit(self.first)
+        self.run_in_both("echo more >> run/log; mv run done; ln linked other", "chmod go= run run/b run/b/f run/log single")
+
+        modes = {"done": 0o700, "done/a": 0o755, "done/a/f": 0o644, "done/b": 0o700, "done/b/f": 0o600, "done/log": 0o600, "other": 0o600}
+        self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in modes}, modes)
+
+    def test_a_chmod_or_chown_opens_no_file_that_it_has_not_meant(self):
+        script = "umask 027; for name in secret replaced removed; do echo $name > $name; done; cp -p removed backup"
+        self.begin(lambda top: subprocess.run(script, shell=True, cwd=top, check=True))
+        subprocess.run("mv replaced taken", shell=True, cwd=self.a, check=True)
+        self.commit(self.first)
+        self.run_in_both("mv secret kept; echo other > taken; rm removed; chmod 440 backup",
+                         "mv secret public; echo redacted > public; chmod 644 public; chgrp 7 replaced removed")
+
+        found = {name: os.stat(f"{self.a}/{name}") for name in ("kept", "taken", "backup")}
+        self.assertEqual({name: (status.st_mode & 0o007, status.st_gid) for name, status in found.items()}, dict.fromkeys(found, (0, os.getgid())))
+
+    def test_both_names_get_a_chmod_if_both_writers_rename(self):
+        self.begin(lambda top: subprocess.run("umask 022; echo 1 > first; echo 2 > second", shell=True, cwd=top, check=True))
+        self.run_in_both("chmod 600 first; mv first a1; mv second a2", "chmod 600 second; mv first b1; mv second b2")
+
+        self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in os.listdir(self.a)}, dict.fromkeys(("a1", "a2", "b1", "b2"), 0o600))
+
     def split(self, *names):
         """Both mounts show only the remainder of each directory, with the file `new`."""
         self.begin(lambda top: [os.mkdir(f"{top}/{name}", 0o700) for name in names])

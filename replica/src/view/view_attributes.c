@@ -9,7 +9,8 @@
 
 #include <assert.h>
 
-#define PERMISSIONS 0777u
+#define PERMISSIONS   0777u
+#define NS_PER_SECOND 1000000000
 
 /* Finds the sides that an op for the old path has, or would have in a later part of a large commit. Errors: NOTFOUND. */
 static int find_source(struct replica_reconciliation *reconciliation, struct replica_path path,
@@ -56,62 +57,31 @@ static void withdraw_permissions(struct replica_entry *entry, const struct repli
     entry->mode &= ~(before->mode & ~theirs->mode & PERMISSIONS);
 }
 
-/* Only its data shows that two versions are the same file. */
+/* Entries have no ids, so equal data has to show that two versions are the same file. For a directory or an empty file, an equal mtime
+ * does, unless it has whole seconds, as in an archive. */
 static bool is_same_file(const struct replica_entry *a, const struct replica_entry *b)
 {
-    return a->kind == REPLICA_KIND_FILE && a->size > 0 && view_sides_have_same_data(a, b);
-}
-
-/* Gives the entry what has changed between two versions at another path. In doubt, that change may concern another file, so it must
- * not open this one. */
-static void carry_over(struct replica_entry *entry, const struct replica_entry *before,
-                       const struct replica_entry *after, bool is_certain)
-{
-    if (is_certain || !is_more_open(after, before) || REPLICA_MUTANT(CONFLICT_MODE_OPENS_OTHER_FILE))
-        view_merge_attributes(entry, before, after);
-    else
-        withdraw_permissions(entry, before, after);
+    if (!view_sides_have_same_data(a, b))
+        return false;
+    if (a->kind == REPLICA_KIND_FILE && a->size > 0)
+        return true;
+    return a->mtime_ns == b->mtime_ns && a->mtime_ns % NS_PER_SECOND != 0;
 }
 
 static void inherit_from_old_path(const struct view_sides *source, struct replica_entry *entry)
 {
     const struct replica_entry *seen = &source->seen.entry, *theirs = &source->theirs.entry;
-    const bool is_certain = is_same_file(seen, theirs);
 
-    if (is_certain && entry->mtime_ns == seen->mtime_ns)
-        entry->mtime_ns = theirs->mtime_ns;
-    carry_over(entry, seen, theirs, is_certain);
-}
-
-int view_attributes_follow_rename(struct replica_reconciliation *reconciliation,
-                                  const struct view_sides *sides, const struct replica_entry *ours)
-{
-    const struct replica_entry *seen = view_sides_entry(&sides->seen);
-
-    /* If the path has another file, our change goes there, as it would on a local disk. */
-    if (!sides->is_unseen || !sides->theirs.tombstone || sides->op.target != REPLICA_TARGET_PATH)
-        return 0;
-    if (seen == NULL || seen->kind != ours->kind || REPLICA_MUTANT(CONFLICT_MODE_MISSES_RENAME))
-        return 0;
-    if (ours->mode == seen->mode && ours->uid == seen->uid && ours->gid == seen->gid)
-        return 0;
-
-    /* The op reports no time, so a directory keeps its mtime. */
-    struct replica_op op = {.target = REPLICA_TARGET_PATH, .times.are_given = true};
-    struct replica_version moved = {0};
-
-    const int rv = view_renamed_find(reconciliation, sides->op.path, &op.path, &moved);
-    if (rv == 0 && moved.entry.kind == seen->kind) {
-        op.base = moved.stamp;
-        op.entry = moved.entry;
-        carry_over(&op.entry, seen, ours, is_same_file(seen, &moved.entry));
-        withdraw_permissions(&op.entry, seen, ours);
-        if (!replica_entry_equal(&op.entry, &moved.entry))
-            view_reconcile_change_theirs(reconciliation, op, moved.written_ms);
+    /* Another file may have taken the path, and it must not open ours. */
+    const bool is_same = is_same_file(seen, theirs);
+    if (!is_same && is_more_open(theirs, seen)) {
+        withdraw_permissions(entry, seen, theirs);
+        return;
     }
 
-    replica_version_close(&moved);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    if (is_same && entry->mtime_ns == seen->mtime_ns)
+        entry->mtime_ns = theirs->mtime_ns;
+    view_merge_attributes(entry, seen, theirs);
 }
 
 /* Both have created the directory. `mkdir -p` would have left theirs alone, but we may have closed ours on purpose. */
@@ -145,6 +115,90 @@ static void inherit_in_place(const struct view_sides *sides, bool has_stayed, st
     withdraw_permissions(entry, seen, theirs);
 }
 
+/* Gives `moved`, the volume's version at that place, what we have changed between `seen` and `ours`. */
+static int change_moved(struct replica_reconciliation *reconciliation, const struct view_renamed_place *place,
+                        const struct replica_version *moved, const struct replica_entry *seen,
+                        const struct replica_entry *ours)
+{
+    const struct replica_target_name name = view_renamed_name(place);
+
+    /* The op reports no time, so a directory keeps its mtime. */
+    struct replica_op op = {.target = name.target,
+                            .path = name.path,
+                            .object = name.object,
+                            .base = moved->stamp,
+                            .entry = moved->entry,
+                            .times.are_given = name.target == REPLICA_TARGET_PATH};
+
+    /* If either side has other data, we may have meant another file. It then only loses permissions. */
+    const bool is_certain = is_same_file(seen, &moved->entry) && view_sides_have_same_data(seen, ours);
+    if (is_certain || REPLICA_MUTANT(CONFLICT_MODE_OPENS_OTHER_FILE))
+        view_merge_attributes(&op.entry, seen, ours);
+    withdraw_permissions(&op.entry, seen, ours);
+
+    /* A commit of this view that is yet to be applied may have changed the attributes. */
+    if (replica_entry_equal(&op.entry, &moved->entry) && !view_sides_is_behind(reconciliation))
+        return 0;
+    view_reconcile_change_theirs(reconciliation, op, moved->written_ms);
+
+    /* The condition UNCHANGED lets any directory replace another one. */
+    const int rv =
+        op.entry.kind == REPLICA_KIND_DIRECTORY ? view_sides_require(reconciliation, &name, moved) : 0;
+    return rv == REPLICA_E_TOOBIG ? 0 : rv;
+}
+
+/* If the path has another file, our change goes there, as it would on a local disk. */
+static bool may_be_renamed(const struct view_sides *sides)
+{
+    return sides->is_unseen && sides->theirs.tombstone && !sides->seen.tombstone &&
+           sides->op.target == REPLICA_TARGET_PATH && !REPLICA_MUTANT(CONFLICT_MODE_MISSES_RENAME);
+}
+
+int view_attributes_follow_rename(struct replica_reconciliation *reconciliation,
+                                  const struct view_sides *sides, const struct replica_entry *ours)
+{
+    const struct replica_entry *seen = &sides->seen.entry;
+
+    if (!may_be_renamed(sides) || seen->kind != ours->kind)
+        return 0;
+    if (ours->mode == seen->mode && ours->uid == seen->uid && ours->gid == seen->gid)
+        return 0;
+
+    struct view_renamed_place place;
+    struct replica_version moved = {0};
+
+    int rv = view_renamed_find(reconciliation, sides->op.path, &place, &moved);
+    if (rv == 0 && moved.entry.kind == seen->kind)
+        rv = change_moved(reconciliation, &place, &moved, seen, ours);
+
+    replica_version_close(&moved);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Both writers may have renamed the file. Their name then gets our changes, and source->theirs becomes the version that it has, so
+ * that our name inherits theirs. */
+static int meet_their_rename(struct replica_reconciliation *reconciliation, struct view_sides *source,
+                             const struct replica_entry *ours)
+{
+    struct view_renamed_place place;
+    struct replica_version moved = {0};
+
+    if (!may_be_renamed(source))
+        return 0;
+
+    int rv = view_attributes_follow_rename(reconciliation, source, ours);
+    if (rv == 0)
+        rv = view_renamed_find(reconciliation, source->op.path, &place, &moved);
+
+    if (rv == 0 && is_same_file(&source->seen.entry, &moved.entry)) {
+        replica_version_close(&source->theirs);
+        source->theirs = moved;
+    } else {
+        replica_version_close(&moved);
+    }
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 int view_attributes_inherit(struct replica_reconciliation *reconciliation, const struct view_sides *sides,
                             struct view_sides *source, struct replica_entry *entry)
 {
@@ -165,10 +219,8 @@ int view_attributes_inherit(struct replica_reconciliation *reconciliation, const
 
     if (copy.origin.path.size > 0)
         rv = find_source(reconciliation, copy.origin.path, source);
-
-    /* Both may have renamed it. */
     if (rv == 0)
-        rv = view_attributes_follow_rename(reconciliation, source, &sides->op.entry);
+        rv = meet_their_rename(reconciliation, source, &sides->op.entry);
     source->op.path = (struct replica_path){"", 0}; /* It points into the copy. */
     if (rv != 0 && rv != REPLICA_E_NOTFOUND)
         return rv;

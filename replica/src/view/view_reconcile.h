@@ -138,10 +138,23 @@ void view_attributes_close_removed(struct replica_reconciliation *reconciliation
 
 /* view_renamed.c */
 
-/* Follows what the volume last had at `path` to the name that it has now. That path is borrowed until view_renamed_forget. The caller
- * closes the version in any case. Errors: NOTFOUND (it is gone, or has left the view, or that is unknown). */
+struct view_renamed_place {
+    char text[REPLICA_PATH_MAX];
+    size_t size;
+    struct replica_id object; /* not zero: the path is a hard link of this object, which has the attributes */
+};
+
+static inline struct replica_target_name view_renamed_name(const struct view_renamed_place *place)
+{
+    if (!replica_id_is_zero(&place->object))
+        return (struct replica_target_name){.target = REPLICA_TARGET_OBJECT, .object = place->object};
+    return view_name_of((struct replica_path){place->text, place->size});
+}
+
+/* Follows what the volume last had at `path` to its current name. Another file may have replaced it there. The caller closes the
+ * version in any case. Errors: NOTFOUND (it is gone, has left the view, or cannot be recognized). */
 int view_renamed_find(struct replica_reconciliation *reconciliation, struct replica_path path,
-                      struct replica_path *ret_path, struct replica_version *ret_version);
+                      struct view_renamed_place *ret_place, struct replica_version *ret_version);
 void view_renamed_forget(struct replica_reconciliation *reconciliation);
 
 /* view_detach.c */

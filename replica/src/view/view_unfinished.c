@@ -85,33 +85,30 @@ static int find_draft_record(struct replica_view *view, struct replica_path path
     return is_draft || view_unfinished_is_marked(view, &draft->record) ? 0 : REPLICA_E_NOTFOUND;
 }
 
-static int find_state(struct replica_view *view, const struct draft_record *draft,
-                      enum replica_view_file_state *ret_state)
+/* An empty version needs no protection. mkstemp(3) leaves one, which may be committed before the save begins. In doubt, the
+ * previous version has data. */
+static bool replaces_empty_file(struct replica_view *view, const struct draft_record *draft)
+{
+    const struct view_change change = {.view = view, .name = draft->name, .newest = draft->record};
+    bool is_empty = false;
+
+    return !view->is_snapshot_lost && view_previous_is_empty(&change, &is_empty) == 0 && is_empty;
+}
+
+static enum replica_view_file_state state_of(struct replica_view *view, const struct draft_record *draft)
 {
     const struct view_record *record = &draft->record;
     const bool has_base = record->base_generation != 0 || !replica_stamp_is_zero(&record->base);
 
-    if (record->wait == VIEW_WAIT_ABANDONED) {
-        *ret_state = REPLICA_VIEW_FILE_ABANDONED;
-        return 0;
-    }
-    if (record->wait != VIEW_WAIT_UNFINISHED) {
-        *ret_state = has_base ? REPLICA_VIEW_FILE_CHANGED : REPLICA_VIEW_FILE_NEW;
-        return 0;
-    }
+    if (record->wait == VIEW_WAIT_ABANDONED)
+        return REPLICA_VIEW_FILE_ABANDONED;
+    if (record->wait != VIEW_WAIT_UNFINISHED)
+        return has_base ? REPLICA_VIEW_FILE_CHANGED : REPLICA_VIEW_FILE_NEW;
 
-    *ret_state = REPLICA_VIEW_FILE_UNFINISHED_NEW;
-    if (!has_base && record->origin.path.size == 0)
-        return 0;
-
-    /* An empty version needs no protection. mkstemp(3) leaves one, which may be committed before the save begins. */
-    const struct view_change change = {.view = view, .name = draft->name, .newest = *record};
-    bool is_empty = false;
-
-    const int rv = view_previous_is_empty(&change, &is_empty);
-    if (!is_empty)
-        *ret_state = REPLICA_VIEW_FILE_UNFINISHED;
-    return rv;
+    const bool has_previous = has_base || record->origin.path.size > 0;
+    if (has_previous && !replaces_empty_file(view, draft))
+        return REPLICA_VIEW_FILE_UNFINISHED;
+    return REPLICA_VIEW_FILE_UNFINISHED_NEW;
 }
 
 int replica_view_unfinished_state(struct replica_view *view, struct replica_path path,
@@ -119,16 +116,14 @@ int replica_view_unfinished_state(struct replica_view *view, struct replica_path
 {
     struct draft_record draft;
 
-    int rv = find_draft_record(view, path, &draft);
-    if (rv == 0) {
-        rv = find_state(view, &draft, ret_state);
-    } else if (rv == REPLICA_E_NOTFOUND) {
+    const int rv = find_draft_record(view, path, &draft);
+    if (rv == 0)
+        *ret_state = state_of(view, &draft);
+    else if (rv == REPLICA_E_NOTFOUND)
         *ret_state = REPLICA_VIEW_FILE_CLEAN;
-        rv = 0;
-    }
 
     view_record_close(&draft.record);
-    return rv;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
 static int is_superseded(struct replica_view *view, const struct replica_target_name *name, bool *ret_is)

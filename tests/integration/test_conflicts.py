@@ -171,6 +171,21 @@ class Conflicts(TwoMounts):
 
         self.assertEqual({name: os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in os.listdir(self.a)}, dict.fromkeys(("a1", "a2", "b1", "b2"), 0o600))
 
+    def test_a_chown_of_a_removed_tree_does_not_reach_its_renamed_copy(self):
+        self.begin(lambda top: subprocess.run("mkdir alice; echo same > alice/f; cp -a alice bob", shell=True, cwd=top, check=True))
+        self.run_in_both("rm -r alice; mv bob moved", "chown -R 7 alice")
+
+        self.assertEqual([os.stat(f"{self.a}/{name}").st_uid for name in ("moved", "moved/f")], [os.getuid()] * 2)
+
+    def test_a_directory_that_goes_away_and_back_keeps_the_mtime_of_its_last_change(self):
+        self.begin(lambda top: subprocess.run("mkdir live idle dated; touch -d @9 live idle dated", shell=True, cwd=top, check=True))
+        write(f"{self.a}/live/new", b"")
+        self.commit(self.first)
+        (changed,) = self.published_mtimes("live")
+
+        self.run_in_both("true", "for name in live idle dated; do mv $name away; mv away $name; done; touch -d @5 dated")
+        self.assertEqual(self.published_mtimes("live", "idle", "dated"), [changed, 9 * 10**9, 5 * 10**9])
+
     def split(self, *names):
         """Both mounts show only the remainder of each directory, with the file `new`."""
         self.begin(lambda top: [os.mkdir(f"{top}/{name}", 0o700) for name in names])

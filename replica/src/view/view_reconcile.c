@@ -155,6 +155,30 @@ static int date_parent(struct replica_reconciliation *reconciliation, const stru
     return rv;
 }
 
+/* A directory that is renamed reports the mtime that our view has shown. If it has only gone away and back, that must not undo
+ * another writer's later change of its names. */
+static int date_returned_directory(struct replica_reconciliation *reconciliation,
+                                   const struct view_sides *sides, struct replica_op *op)
+{
+    const bool has_returned =
+        sides->intent.is_moved && sides->intent.kind == ENTRY_EDIT && !sides->theirs.tombstone;
+    struct replica_directory_time theirs;
+
+    if (op->times.own.order == 0 || !has_returned)
+        return 0;
+
+    /* A program has set the mtime. */
+    if (sides->op.entry.mtime_ns != sides->seen.entry.mtime_ns)
+        return 0;
+
+    const int rv = replica_map_time_get(replica_volume_map(reconciliation->step->volume), op->path,
+                                        reconciliation->apply_seq, &theirs);
+    ++*reconciliation->step->reads;
+    if (rv == 0 && theirs.order != 0 && theirs.mtime_ns > op->times.own.mtime_ns)
+        op->times.own.mtime_ns = theirs.mtime_ns;
+    return rv;
+}
+
 /* Verdicts */
 
 /* Each attribute comes from the side that has changed it. If both have created the file, theirs was first. */
@@ -355,6 +379,8 @@ static int carry_out(struct replica_reconciliation *reconciliation, const struct
     rv = set_base(reconciliation, sides, ruling.verdict, &op);
     if (rv == 0)
         rv = date_parent(reconciliation, sides, &op);
+    if (rv == 0)
+        rv = date_returned_directory(reconciliation, sides, &op);
     if (rv == 0)
         add_op(reconciliation, &op, written_ms);
     return rv;

@@ -44,8 +44,8 @@ struct replica_reconciliation {
     struct replica_path parent;
     struct replica_directory_time parent_time;
 
-    struct replica_table objects;  /* of view_stranded.c */
-    struct replica_table arrivals; /* of view_renamed.c */
+    struct replica_table objects; /* of view_stranded.c */
+    struct replica_table renames; /* of view_renamed.c */
 
     struct replica_lines_join join; /* for the op at `offset` */
     bool has_given_up;

@@ -1,5 +1,6 @@
-/* A commit does not say that it renames a file. It removes one name, and writes an *arrival* at another: an entry with the same data
- * and mtime. The map is keyed by path, so each commit that has to be searched is indexed once. */
+/* A commit does not say that it renames a file. It has a *departure* at one path and an *arrival* at another, whose entries have the
+ * same data and mtime. That counts as a rename if the commit has no other such departure or arrival. The map is keyed by path, so each
+ * commit that has to be searched is indexed once. */
 #include "view/view_reconcile.h"
 
 #include "replica/error.h"
@@ -8,55 +9,73 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct arrival {
+enum event_kind { EVENT_INDEXED, EVENT_DEPARTURE, EVENT_ARRIVAL };
+
+struct event {
     struct replica_slot slot;
-    bool is_ambiguous; /* The commit has written several such entries. */
+    bool is_ambiguous; /* The commit has the same event at another path. */
     size_t size;
     char path[];
 };
 
-static struct replica_path path_of(const struct arrival *arrival)
+static struct replica_path path_of(const struct event *event)
 {
-    return (struct replica_path){arrival->path, arrival->size};
+    return (struct replica_path){event->path, event->size};
 }
 
-/* With a NULL entry, the key marks the commit as indexed. */
-static uint64_t key_of(uint64_t seq, const struct replica_entry *entry)
+/* A hash of what a rename keeps and a chmod does not change. 0 stands for no entry. */
+static uint64_t fingerprint_of(const struct replica_entry *entry)
 {
-    if (entry == NULL)
-        return replica_table_hash(0, &seq, sizeof seq);
-
-    const uint64_t words[] = {seq, entry->kind, (uint64_t)entry->mtime_ns};
-    const uint64_t key = replica_table_hash(0, words, sizeof words);
+    const uint64_t hash = replica_table_hash(entry->kind, &entry->mtime_ns, sizeof entry->mtime_ns);
     if (entry->kind != REPLICA_KIND_FILE)
-        return key;
+        return hash;
 
     const struct replica_content_id data = view_sides_data_id(entry);
-    return replica_table_hash(key, data.root, sizeof data.root);
+    return replica_table_hash(hash, data.root, sizeof data.root);
 }
 
-static struct arrival *find_arrival(const struct replica_reconciliation *reconciliation, uint64_t key)
+static int read_fingerprint(const struct replica_reconciliation *reconciliation, uint64_t seq,
+                            struct replica_path path, uint64_t *ret_fingerprint)
 {
-    return REPLICA_ITEM(replica_table_match(&reconciliation->arrivals, NULL, key), struct arrival, slot);
+    const struct replica_target_name name = view_name_of(path);
+    struct replica_version version = {0};
+
+    const int rv = view_sides_read_earlier(reconciliation, &name, seq, &version);
+    *ret_fingerprint = rv != 0 || version.tombstone ? 0 : fingerprint_of(&version.entry);
+    replica_version_close(&version);
+    return rv;
 }
 
-static int add_arrival(struct replica_reconciliation *reconciliation, uint64_t key, struct replica_path path)
+/* The index */
+
+static uint64_t key_of(enum event_kind kind, uint64_t seq, uint64_t fingerprint)
 {
-    struct arrival *arrival = find_arrival(reconciliation, key);
-    if (arrival != NULL) {
+    const uint64_t words[] = {kind, seq, fingerprint};
+    return replica_table_hash(0, words, sizeof words);
+}
+
+static struct event *find_event(const struct replica_reconciliation *reconciliation, uint64_t key)
+{
+    return REPLICA_ITEM(replica_table_match(&reconciliation->renames, NULL, key), struct event, slot);
+}
+
+static int add_event(struct replica_reconciliation *reconciliation, uint64_t key, struct replica_path path)
+{
+    struct event *event = find_event(reconciliation, key);
+    if (event != NULL) {
         /* An archive can give all directories of a tree one mtime. The top comes first, and the others are found through it. */
-        arrival->is_ambiguous |= !replica_path_is_below(path, path_of(arrival));
+        event->is_ambiguous |= !replica_path_is_below(path, path_of(event));
         return 0;
     }
 
-    arrival = calloc(1, sizeof *arrival + path.size);
-    if (arrival == NULL || replica_table_add(&reconciliation->arrivals, &arrival->slot, key) != 0) {
-        free(arrival);
+    event = calloc(1, sizeof *event + path.size);
+    if (event == NULL || replica_table_add(&reconciliation->renames, &event->slot, key) != 0) {
+        free(event);
         return REPLICA_E_NOMEM;
     }
 
-    arrival->size = path.size;
-    memcpy(arrival->path, path.text, path.size);
+    event->size = path.size;
+    memcpy(event->path, path.text, path.size);
     return 0;
 }
 
@@ -68,23 +87,30 @@ struct indexing {
 static int index_op(void *context, const struct replica_op *op)
 {
     const struct indexing *indexing = context;
-    const struct replica_view *view = indexing->reconciliation->step->view;
+    struct replica_reconciliation *reconciliation = indexing->reconciliation;
+    uint64_t before = 0;
 
-    ++*indexing->reconciliation->step->reads;
-    if (op->tombstone || op->target != REPLICA_TARGET_PATH)
+    if (op->target != REPLICA_TARGET_PATH || replica_tag_is_reserved(op->path))
         return 0;
 
-    /* A view must not change what it cannot show. */
-    if (!replica_path_is_below(op->path, view->info.options.sub) || replica_tag_is_reserved(op->path))
-        return 0;
-    return add_arrival(indexing->reconciliation, key_of(indexing->seq, &op->entry), op->path);
+    const uint64_t after = op->tombstone ? 0 : fingerprint_of(&op->entry);
+    int rv = read_fingerprint(reconciliation, indexing->seq - 1, op->path, &before);
+    if (rv != 0 || before == after)
+        return rv;
+
+    if (before != 0)
+        rv = add_event(reconciliation, key_of(EVENT_DEPARTURE, indexing->seq, before), op->path);
+    if (rv == 0 && after != 0)
+        rv = add_event(reconciliation, key_of(EVENT_ARRIVAL, indexing->seq, after), op->path);
+    return rv;
 }
 
 static int index_commit(struct replica_reconciliation *reconciliation, uint64_t seq)
 {
     struct indexing indexing = {.reconciliation = reconciliation, .seq = seq};
+    const uint64_t key = key_of(EVENT_INDEXED, seq, 0);
 
-    if (find_arrival(reconciliation, key_of(seq, NULL)) != NULL)
+    if (find_event(reconciliation, key) != NULL)
         return 0;
 
     const int rv = replica_volume_each_op(reconciliation->step->volume, seq, index_op, &indexing);
@@ -92,46 +118,30 @@ static int index_commit(struct replica_reconciliation *reconciliation, uint64_t 
         return rv;
 
     /* After any other error, the log no longer has the commit or its ops. */
-    return add_arrival(reconciliation, key_of(seq, NULL), (struct replica_path){"", 0});
+    return add_event(reconciliation, key, (struct replica_path){"", 0});
 }
 
-/* The key that the path's entry has had before that commit. Errors: NOTFOUND. */
-static int read_key_before(const struct replica_reconciliation *reconciliation, uint64_t seq,
-                           struct replica_path path, uint64_t *ret_key)
-{
-    const struct replica_target_name name = view_name_of(path);
-    struct replica_version before = {0};
-
-    int rv = view_sides_read_earlier(reconciliation, &name, seq - 1, &before);
-    if (rv == 0 && before.tombstone)
-        rv = REPLICA_E_NOTFOUND;
-    if (rv == 0)
-        *ret_key = key_of(seq, &before.entry);
-
-    replica_version_close(&before);
-    return rv;
-}
+/* Following a path */
 
 /* Where an indexed commit has put the entry that the path had. Errors: NOTFOUND. */
 static int find_destination(const struct replica_reconciliation *reconciliation, uint64_t seq,
                             struct replica_path path, struct replica_path *ret_path)
 {
-    uint64_t key, replaced_key;
+    uint64_t fingerprint;
 
-    int rv = read_key_before(reconciliation, seq, path, &key);
+    const int rv = read_fingerprint(reconciliation, seq - 1, path, &fingerprint);
     if (rv != 0)
         return rv;
 
-    const struct arrival *arrival = find_arrival(reconciliation, key);
-    if (arrival == NULL || arrival->is_ambiguous)
+    const struct event *departure = find_event(reconciliation, key_of(EVENT_DEPARTURE, seq, fingerprint));
+    const struct event *arrival = find_event(reconciliation, key_of(EVENT_ARRIVAL, seq, fingerprint));
+    if (departure == NULL || arrival == NULL || departure->is_ambiguous || arrival->is_ambiguous)
         return REPLICA_E_NOTFOUND;
-    *ret_path = path_of(arrival);
+    if (replica_bytes_compare(departure->path, departure->size, path.text, path.size) != 0)
+        return REPLICA_E_NOTFOUND;
 
-    /* The commit may only have changed the attributes of an equal entry that was there already. */
-    rv = read_key_before(reconciliation, seq, *ret_path, &replaced_key);
-    if (rv == 0 && replaced_key == key)
-        return REPLICA_E_NOTFOUND;
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    *ret_path = path_of(arrival);
+    return 0;
 }
 
 /* Replaces the first n bytes of the place by their destination, if the commit has written that path. Errors: NOTFOUND. */
@@ -154,6 +164,10 @@ static int move_prefix(const struct replica_reconciliation *reconciliation, uint
 
     const struct replica_target_name name = view_renamed_name(&moved);
     struct replica_version version = {0};
+
+    /* A view must not change what it cannot show. */
+    if (!replica_path_is_below(name.path, reconciliation->step->view->info.options.sub))
+        return REPLICA_E_NOTFOUND;
 
     rv = view_sides_read_earlier(reconciliation, &name, seq, &version);
     if (rv == 0 && (version.tombstone || version.apply_seq != seq))
@@ -216,7 +230,7 @@ int view_renamed_find(struct replica_reconciliation *reconciliation, struct repl
 
 void view_renamed_forget(struct replica_reconciliation *reconciliation)
 {
-    REPLICA_TABLE_EACH (struct arrival, arrival, &reconciliation->arrivals, slot)
-        free(arrival);
-    replica_table_close(&reconciliation->arrivals);
+    REPLICA_TABLE_EACH (struct event, event, &reconciliation->renames, slot)
+        free(event);
+    replica_table_close(&reconciliation->renames);
 }

@@ -5,6 +5,7 @@
 #include "replica/table.h"
 #include "replica/tag.h"
 #include "view/view_intent.h"
+#include "view/view_seen.h"
 
 #include <assert.h>
 
@@ -284,16 +285,16 @@ static int add_parent_time(struct replica_view *view, const struct replica_op_ti
         return 0;
     }
 
-    /* Without a note, the op changes no name, or a graft has moved the parent with its names. */
+    /* An overwrite changes no name, and neither does a graft that has moved the parent with its names. */
     if (estimate->parent.order == 0 || view_graft_over(view, parent) != NULL)
         return 0;
 
-    /* Release 0.7 has written neither notes nor intents, so its records count as saves. */
+    /* Nor does a revival. Any other op without a note belongs to a moved directory, or its record is of release 0.7. */
     const struct replica_target_name target = view_name_of(op->path);
     struct entry_intent intent;
 
     rv = view_intent_of_commit(view, &target, &intent);
-    if (rv == 0 && intent.kind != ENTRY_EDIT)
+    if (rv == 0 && (op->tombstone || !view_seen_is_revival(&op->entry, &intent)))
         op->times.parent = estimate->parent;
     return rv;
 }

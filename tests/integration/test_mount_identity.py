@@ -406,6 +406,28 @@ class ChangeTimes(TwoNodes):
         self.reload()
         self.assertEqual(os.stat(self.path("file")).st_ctime_ns, before)
 
+    def test_the_commit_of_a_renamed_link_keeps_the_ctime_of_that_call(self):
+        for top, names in (self.top, ["unseen", "a", "b"]), (self.shared, ["seen", "c", "d"]):
+            for old, new in zip(names, names[1:]):
+                os.rename(f"{top}/{old}", f"{top}/{new}")
+                before = os.stat(f"{top}/file").st_ctime_ns
+                self.commit()
+            self.reload()
+            self.assertEqual(os.stat(f"{top}/file").st_ctime_ns, before)
+
+    def test_their_rename_of_a_link_that_was_never_looked_up_advances_the_ctime_once(self):
+        files = [self.enterContext(open(f"{top}/file")) for top in (self.top, self.shared)]
+        before = self.ctimes("file")
+        os.rename(f"{self.theirs}/unseen", f"{self.theirs}/moved")
+        renamed_ns = time.time_ns()
+        self.reload()
+        self.ctimes("file")  # A shared mount catches up at a lookup.
+        after = [os.fstat(file.fileno()).st_ctime_ns for file in files]
+        self.assertEqual([new > old for new, old in zip(after, before)], [True, True])
+        self.assertGreater(after[0], renamed_ns)
+        self.reload()
+        self.assertEqual(self.ctimes("moved"), after)
+
     def write_and_commit(self, name, data):
         """Returns a time between the last write and the commit. It calls no stat, which would show the mount the final mtime."""
         with open(self.path(name), "wb", buffering=0) as file:

@@ -314,6 +314,10 @@ void mount_inodes_bind_draft(struct mount_inodes *inodes, struct mount_inode *in
 
 /* The pictures show this snapshot from now on. */
 void mount_inodes_ctime_snapshot(struct mount_inodes *inodes, uint64_t apply_seq, bool is_same_tree);
+/* Other writers' commits up to apply_seq have given names to these link objects (an array of mount_found.object; borrowed).
+ * This has no effect unless the pictures show that snapshot. */
+void mount_inodes_ctime_linked(struct mount_inodes *inodes, const struct replica_buffer *objects,
+                               uint64_t apply_seq);
 /* Lock held. The inode has a time that its entry lacks, so it outlives the kernel's memory of it. */
 void mount_inodes_ctime_retain(struct mount_inodes *inodes, struct mount_inode *inode);
 /* A local change has modified the inode just now; NULL: inodes that are not known yet. The lock may be held. */

@@ -7,7 +7,8 @@
  * a tool some needless work, but never too early.
  *
  * While the kernel knows an inode, its ctime moves only with a change, because tar fails if it moves during a read. A file
- * with hard links also changes with its names: when their number changes, a known name goes, or a newer name appears. */
+ * with hard links also changes with its names: when their number changes, or another writer's commit gives it a name.
+ * A reload that cannot examine its commits notices only that a known name goes, or that a newer name is looked up. */
 #include "fs/mount/inodes/inodes_ctime.h"
 #include "fs/mount/inodes/inodes_internal.h"
 
@@ -84,6 +85,23 @@ static int64_t find_reload_ns(const struct mount_inodes *inodes, uint64_t apply_
     for (size_t i = inodes->reloads_n; i > 0 && inodes->reloads[i - 1].apply_seq >= apply_seq; i--)
         reloaded_ns = inodes->reloads[i - 1].at_ns;
     return reloaded_ns;
+}
+
+void mount_inodes_ctime_linked(struct mount_inodes *inodes, const struct replica_buffer *objects,
+                               uint64_t apply_seq)
+{
+    const uint64_t *hashes = (const uint64_t *)(const void *)objects->data;
+
+    pthread_mutex_lock(&inodes->lock);
+    const int64_t reloaded_ns = find_reload_ns(inodes, apply_seq);
+    for (size_t i = 0; i < objects->size / sizeof *hashes; i++)
+        for (struct mount_inode *inode = *inodes_tables_object_bucket(inodes, hashes[i]); inode != NULL;
+             inode = inode->next_object)
+            if (inode->found.object == hashes[i]) {
+                advance(inode, reloaded_ns);
+                mount_inodes_saved_update(inodes, inode);
+            }
+    pthread_mutex_unlock(&inodes->lock);
 }
 
 /* The table keeps a name that is gone, so only its first check may count as a change. */

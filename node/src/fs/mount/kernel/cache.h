@@ -67,5 +67,8 @@ struct mount_reload_visitor {
 };
 bool mount_reload_each_op(const struct node_mount *mount, uint64_t after,
                           struct mount_reload_visitor *visitor);
+/* If the op gives a name to a link object, appends that object to the list for mount_inodes_ctime_linked. */
+void mount_reload_note_link(const struct node_mount *mount, const struct replica_op *op,
+                            struct replica_buffer *objects);
 
 #endif

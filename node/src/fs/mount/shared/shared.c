@@ -120,6 +120,7 @@ void mount_shared_poll(struct node_mount *mount)
 struct news {
     struct mount_reload_visitor visitor;
     struct node_mount *mount;
+    struct replica_buffer linked; /* the link objects to which other writers have given names */
 };
 
 /* Reports the names that have come or gone. */
@@ -128,15 +129,18 @@ static int read_op(void *context, const struct replica_op *op)
     struct news *news = context;
     const struct replica_path sub = news->mount->options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
+
+    /* The mount has shown its own changes with their times already. Its snapshot can get them later. */
+    const bool is_own = replica_set_find(&news->mount->shared.own_commits, &news->visitor.commit) != NULL;
+    if (!is_own)
+        mount_reload_note_link(news->mount, op, &news->linked);
+
     if (op->target != REPLICA_TARGET_PATH || !replica_path_is_below(op->path, sub) ||
         replica_tag_is_reserved(op->path))
         return 0;
     const struct replica_path path = {op->path.text + skipped, op->path.size - skipped};
     if (!op->tombstone && !replica_stamp_is_zero(&op->base))
         return 0;
-
-    /* The mount has shown its own changes with their times already. Its snapshot can get them later. */
-    const bool is_own = replica_set_find(&news->mount->shared.own_commits, &news->visitor.commit) != NULL;
     mount_inodes_names_reloaded(&news->mount->inodes, &path, !is_own);
     return 0;
 }
@@ -162,9 +166,12 @@ void mount_shared_stepped(struct node_mount *mount)
     if (replica_view_shared_is_tentative(view))
         return;
 
+    replica_buffer_init(&news.linked);
     if (!mount_reload_each_op(mount, info->options.snapshot, &news.visitor))
         mount_inodes_names_reloaded(&mount->inodes, NULL, true);
     (void)mount_picture_publish(mount);
+    mount_inodes_ctime_linked(&mount->inodes, &news.linked, info->options.snapshot);
+    replica_buffer_close(&news.linked);
 
     if (info->own.n == 0) {
         replica_set_close(&mount->shared.own_commits);

@@ -24,6 +24,7 @@
 #include "replica/error.h"
 #include "replica/list.h"
 #include "replica/origin_shown.h"
+#include "replica/view_shown.h"
 #include "replica/view_snapshot.h"
 #include "replica/volume.h"
 
@@ -46,6 +47,7 @@ struct mount_reload {
     struct replica_buffer numbers; /* of the inodes that the reload may change … */
     bool is_everything;            /* … or any */
     uint64_t moved_directories;    /* mount_inodes.moved_directories when `numbers` was made */
+    struct replica_buffer linked;  /* the link objects to which other writers have given names */
 };
 
 static const struct replica_volume *volume_of(const struct node_mount *mount)
@@ -60,9 +62,40 @@ bool mount_reload_is_needed(const struct node_mount *mount)
 
 /* What may change */
 
+void mount_reload_note_link(const struct node_mount *mount, const struct replica_op *op,
+                            struct replica_buffer *objects)
+{
+    if (op->tombstone || op->entry.kind != REPLICA_KIND_LINK || replica_tag_is_reserved(op->path))
+        return;
+
+    const uint64_t object = mount_attributes_hash_object(&mount->origin.volume, &op->entry.object);
+    (void)replica_buffer_append(objects, &object, sizeof object);
+}
+
+struct finding {
+    struct mount_reload_visitor visitor;
+    struct mount_reload *reload;
+    struct replica_id own[REPLICA_VIEW_OWN_MAX]; /* the commits that the view shows besides its snapshot */
+    size_t own_n;
+};
+
+/* Whether the mount may already show the visited commit, which then must not move a ctime. */
+static bool may_be_shown(const struct finding *finding)
+{
+    /* A full list may lack older commits, and the log does not say which commits a layer has. */
+    if (finding->own_n == REPLICA_VIEW_OWN_MAX || mount_partial_view(finding->reload->mount) != NULL)
+        return true;
+
+    for (size_t i = 0; i < finding->own_n; i++)
+        if (replica_id_equal(&finding->own[i], &finding->visitor.commit))
+            return true;
+    return false;
+}
+
 static int add_op(void *context, const struct replica_op *op)
 {
-    struct mount_reload *reload = context;
+    const struct finding *finding = context;
+    struct mount_reload *reload = finding->reload;
     struct node_mount *mount = reload->mount;
     const struct replica_path sub = mount->options.sub;
     const size_t skipped = sub.size + (sub.size > 0);
@@ -71,6 +104,8 @@ static int add_op(void *context, const struct replica_op *op)
     if (op->target == REPLICA_TARGET_OBJECT || op->entry.kind == REPLICA_KIND_LINK)
         mount_inodes_cached_object(
             &mount->inodes, mount_attributes_hash_object(&mount->origin.volume, object), &reload->numbers);
+    if (op->entry.kind == REPLICA_KIND_LINK && !may_be_shown(finding))
+        mount_reload_note_link(mount, op, &reload->linked);
     if (op->target == REPLICA_TARGET_OBJECT || replica_tag_is_reserved(op->path))
         return 0;
     if (replica_path_is_below(op->path, sub))
@@ -141,13 +176,26 @@ static bool has_tag_moved(const struct mount_reload *reload, const struct replic
 
 static void find_changes(struct mount_reload *reload, const struct replica_volume *volume)
 {
-    struct mount_reload_visitor visitor = {.visit = add_op, .context = reload};
+    const struct replica_view *view =
+        replica_view_find(mounts_views(reload->mount->mounts), &reload->mount->origin.view);
+    struct finding finding = {.visitor = {.visit = add_op, .context = &finding}, .reload = reload};
+
+    if (view != NULL) {
+        finding.own_n = replica_view_shown_own(view, finding.own);
+
+        /* The volume can have a commit before the view has learned its outcome. */
+        const struct replica_view_info *info = replica_view_info(view);
+        if (info->commit != REPLICA_COMMIT_NONE && finding.own_n < REPLICA_VIEW_OWN_MAX)
+            finding.own[finding.own_n++] = info->commit_id;
+    }
+
     if (mount_reload_is_needed(reload->mount))
         reload->is_everything = true;
     else if (reload->mount->options.version.kind == REPLICA_VIEW_TAG)
         reload->is_everything = has_tag_moved(reload, volume);
     else
-        reload->is_everything |= !mount_reload_each_op(reload->mount, reload->target.apply_seq, &visitor);
+        reload->is_everything |=
+            !mount_reload_each_op(reload->mount, reload->target.apply_seq, &finding.visitor);
 }
 
 static bool has_commit(const struct replica_volume *volume, const struct replica_vector *vector,
@@ -207,6 +255,7 @@ static void free_reload(struct mount_reload *reload)
 {
     mounts_let_go(reload->mount);
     replica_buffer_close(&reload->numbers);
+    replica_buffer_close(&reload->linked);
     free(reload);
 }
 
@@ -238,6 +287,7 @@ static void end_reload(struct mount_reload *reload, int code, const uint8_t *res
         mount_grow_show(mount, mount->snapshot);
     mount_grow_end(mount);
     mount_outdated_review(mount);
+    mount_inodes_ctime_linked(&mount->inodes, &reload->linked, reload->target.apply_seq);
 
     /* A renamed directory has taken its missing names to other paths, where the reload may have brought them. */
     if (reload->moved_directories != mount->inodes.moved_directories)
@@ -394,6 +444,7 @@ static struct mount_reload *new_reload(struct node_mount *mount)
         return NULL;
     reload->mount = mount;
     replica_buffer_init(&reload->numbers);
+    replica_buffer_init(&reload->linked);
     mounts_keep(mount);
     return reload;
 }

@@ -200,10 +200,11 @@ class Conflicts(TwoMounts):
     def test_a_change_in_a_split_directory_moves_no_other_mtime(self):
         self.split("overwritten", "added", "closed", "touched")
         names = ".", "overwritten", "closed"
-        before = self.published_mtimes(*names)
+        before, shown = self.published_mtimes(*names), os.stat(self.b).st_mtime_ns
 
         self.run_in_both("echo again > overwritten/new; touch added/more; chmod 500 closed; touch touched", "true")
-        self.assertEqual(self.published_mtimes(*names), before)
+        self.second.cli("reload", self.b)
+        self.assertEqual((self.published_mtimes(*names), os.stat(self.b).st_mtime_ns), (before, shown))
 
     def test_a_write_in_a_split_directory_undoes_no_chmod(self):
         self.split("early", "late")

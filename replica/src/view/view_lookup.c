@@ -333,7 +333,12 @@ static int is_live_at(const struct replica_map *map, struct replica_path full, u
     const struct replica_target_name name = view_name_of(full);
     struct replica_version version = {0};
 
-    const int rv = replica_map_get(map, &name, seq, &version);
+    int rv = replica_map_get(map, &name, seq, &version);
+
+    /* A removed directory is there as long as it has files. */
+    if (rv == 0 && version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY)
+        rv = map_show_find(map, name.path, seq, &version);
+
     *ret_is_live = rv == 0 && !version.tombstone;
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

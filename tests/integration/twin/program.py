@@ -239,22 +239,28 @@ class Program:
         for process in (*(puppet.process for puppet in self.puppets), *self.tees):
             process.wait()
 
-        for inode in self._open_inodes():
-            if self.history.role(inode).is_unfinished:
-                self._declare_killed(inode, number)
+        killed = [inode for inode in self._open_inodes() if self.history.role(inode).is_unfinished]
+        staying = [inode for inode in killed if self._must_stay(inode)]
+
+        # The kernel closes the files one after the other, and a shared mount commits each at its close.
+        if self.is_shared and len(staying) > 1:
+            for inode in staying:
+                self.history.declare(inode, was_meant=True)
+            self.history.record(Step.OTHER)
+
+        for inode in killed:
+            if inode in staying:
+                # It counts as a log. The kill has finished nothing, and must not release the removal of a checkpoint.
+                self._declare_complete(inode)
+                self.history.declare(inode, is_log=True)
+            else:
+                self.history.declare(inode, killed_by=number, may_stay=self.history.has_changed_since(self.history.role(inode).began))
         self.history.record(Step.OTHER)
 
-    def _declare_killed(self, inode, number):
-        """A tree with the later changes, but without this new file, never existed. So the file stays as it is.
-
-        It counts as a log then. The kill has finished nothing, and must not release the removal of a checkpoint."""
+    def _must_stay(self, inode):
+        """A tree with the later changes, but without this new file of a killed program, never existed."""
         history, began = self.history, self.history.role(inode).began
         names = {name for name, _ in history.versions(None, inode, began, history.now)}
         has_data = any(entry.value for _, entry in history.versions(None, inode, history.now, history.now))
         is_new = not any(entry.value for name in names for _, entry in history.versions(name, inode, 0, began - 1))
-
-        if has_data and is_new and history.has_finished_since(began):
-            self._declare_complete(inode)
-            history.declare(inode, is_log=True)
-        else:
-            history.declare(inode, killed_by=number, may_stay=history.has_changed_since(began))
+        return has_data and is_new and history.has_finished_since(began)

@@ -18,7 +18,7 @@ struct event {
     char path[];
 };
 
-static struct replica_path path_of(const struct event *event)
+static struct replica_path event_path(const struct event *event)
 {
     return (struct replica_path){event->path, event->size};
 }
@@ -48,7 +48,7 @@ static int read_fingerprint(const struct replica_reconciliation *reconciliation,
 
 /* The index */
 
-static uint64_t key_of(enum event_kind kind, uint64_t seq, uint64_t fingerprint)
+static uint64_t event_key(enum event_kind kind, uint64_t seq, uint64_t fingerprint)
 {
     const uint64_t words[] = {kind, seq, fingerprint};
     return replica_table_hash(0, words, sizeof words);
@@ -64,7 +64,7 @@ static int add_event(struct replica_reconciliation *reconciliation, uint64_t key
     struct event *event = find_event(reconciliation, key);
     if (event != NULL) {
         /* An archive can give all directories of a tree one mtime. The top comes first, and the others are found through it. */
-        event->is_ambiguous |= !replica_path_is_below(path, path_of(event));
+        event->is_ambiguous |= !replica_path_is_below(path, event_path(event));
         return 0;
     }
 
@@ -99,16 +99,16 @@ static int index_op(void *context, const struct replica_op *op)
         return rv;
 
     if (before != 0)
-        rv = add_event(reconciliation, key_of(EVENT_DEPARTURE, indexing->seq, before), op->path);
+        rv = add_event(reconciliation, event_key(EVENT_DEPARTURE, indexing->seq, before), op->path);
     if (rv == 0 && after != 0)
-        rv = add_event(reconciliation, key_of(EVENT_ARRIVAL, indexing->seq, after), op->path);
+        rv = add_event(reconciliation, event_key(EVENT_ARRIVAL, indexing->seq, after), op->path);
     return rv;
 }
 
 static int index_commit(struct replica_reconciliation *reconciliation, uint64_t seq)
 {
     struct indexing indexing = {.reconciliation = reconciliation, .seq = seq};
-    const uint64_t key = key_of(EVENT_INDEXED, seq, 0);
+    const uint64_t key = event_key(EVENT_INDEXED, seq, 0);
 
     if (find_event(reconciliation, key) != NULL)
         return 0;
@@ -133,14 +133,14 @@ static int find_destination(const struct replica_reconciliation *reconciliation,
     if (rv != 0)
         return rv;
 
-    const struct event *departure = find_event(reconciliation, key_of(EVENT_DEPARTURE, seq, fingerprint));
-    const struct event *arrival = find_event(reconciliation, key_of(EVENT_ARRIVAL, seq, fingerprint));
+    const struct event *departure = find_event(reconciliation, event_key(EVENT_DEPARTURE, seq, fingerprint));
+    const struct event *arrival = find_event(reconciliation, event_key(EVENT_ARRIVAL, seq, fingerprint));
     if (departure == NULL || arrival == NULL || departure->is_ambiguous || arrival->is_ambiguous)
         return REPLICA_E_NOTFOUND;
     if (replica_bytes_compare(departure->path, departure->size, path.text, path.size) != 0)
         return REPLICA_E_NOTFOUND;
 
-    *ret_path = path_of(arrival);
+    *ret_path = event_path(arrival);
     return 0;
 }
 

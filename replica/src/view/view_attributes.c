@@ -9,7 +9,7 @@
 
 #include <assert.h>
 
-#define PERMISSIONS   0777u
+#define PERMISSIONS   06777u /* with setuid and setgid */
 #define NS_PER_SECOND 1000000000
 
 /* Finds the sides that an op for the old path has, or would have in a later part of a large commit. Errors: NOTFOUND. */
@@ -72,24 +72,24 @@ static void inherit_from_old_path(const struct view_sides *source, struct replic
 {
     const struct replica_entry *seen = &source->seen.entry, *theirs = &source->theirs.entry;
 
-    /* Another file may have taken the path, and it must not open ours. */
-    const bool is_same = is_same_file(seen, theirs);
-    if (!is_same && is_more_open(theirs, seen)) {
+    /* Another file may have taken the path. It must neither open ours nor give it an owner. */
+    if (!is_same_file(seen, theirs)) {
         withdraw_permissions(entry, seen, theirs);
         return;
     }
 
-    if (is_same && entry->mtime_ns == seen->mtime_ns)
+    if (entry->mtime_ns == seen->mtime_ns)
         entry->mtime_ns = theirs->mtime_ns;
     view_merge_attributes(entry, seen, theirs);
 }
 
-/* Both have created the directory. `mkdir -p` would have left theirs alone, but we may have closed ours on purpose. */
-static void share_directory(const struct replica_entry *theirs, struct replica_entry *entry)
+/* Both have created the directory. `mkdir -p` would have left theirs alone, but we may have closed ours on purpose, or have moved
+ * it here. */
+static void share_directory(const struct replica_entry *theirs, bool has_stayed, struct replica_entry *entry)
 {
     const struct replica_entry created = *entry;
 
-    if (is_more_open(&created, theirs) && !is_more_open(theirs, &created))
+    if (has_stayed && is_more_open(&created, theirs) && !is_more_open(theirs, &created))
         view_merge_attributes(entry, &created, theirs);
     else
         withdraw_permissions(entry, &created, theirs);
@@ -104,7 +104,7 @@ static void inherit_in_place(const struct view_sides *sides, bool has_stayed, st
         return;
 
     if (seen == NULL && entry->kind == REPLICA_KIND_DIRECTORY)
-        share_directory(theirs, entry);
+        share_directory(theirs, has_stayed, entry);
     if (!has_rival(sides, entry))
         return;
 
@@ -190,6 +190,7 @@ static int meet_their_rename(struct replica_reconciliation *reconciliation, stru
     if (rv == 0)
         rv = view_renamed_find(reconciliation, source->op.path, &place, &moved);
 
+    /* Their version is unseen, so `seen` does not borrow from it. */
     if (rv == 0 && is_same_file(&source->seen.entry, &moved.entry)) {
         replica_version_close(&source->theirs);
         source->theirs = moved;
@@ -250,11 +251,15 @@ void view_attributes_keep_in_removal(const struct view_sides *sides, struct repl
 void view_attributes_close_removed(struct replica_reconciliation *reconciliation,
                                    const struct view_sides *sides)
 {
-    if (sides->op.tombstone || !sides->theirs.tombstone || !are_directories(sides) ||
-        !is_more_open(&sides->theirs.entry, &sides->op.entry))
+    if (sides->op.tombstone || !sides->theirs.tombstone || !are_directories(sides))
         return;
 
-    const struct replica_op removal = {
-        .target = REPLICA_TARGET_PATH, .path = sides->op.path, .tombstone = true, .entry = sides->op.entry};
-    replica_op_pack(&reconciliation->copies, &removal);
+    const struct replica_entry *theirs = &sides->theirs.entry;
+    const bool has_seen = !sides->seen.tombstone && sides->seen.entry.kind == REPLICA_KIND_DIRECTORY;
+    struct replica_op removal = {
+        .target = REPLICA_TARGET_PATH, .path = sides->op.path, .tombstone = true, .entry = *theirs};
+
+    withdraw_permissions(&removal.entry, has_seen ? &sides->seen.entry : theirs, &sides->op.entry);
+    if (removal.entry.mode != theirs->mode)
+        replica_op_pack(&reconciliation->copies, &removal);
 }

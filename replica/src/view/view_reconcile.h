@@ -132,7 +132,7 @@ int view_attributes_follow_rename(struct replica_reconciliation *reconciliation,
                                   const struct view_sides *sides, const struct replica_entry *ours);
 /* Gives our removal of a directory the attributes that it has in the volume. The op then borrows from `sides`. */
 void view_attributes_keep_in_removal(const struct view_sides *sides, struct replica_op *removal);
-/* For an op that yields. If it would have closed a directory that they have removed, the commit repeats that removal with our attributes. */
+/* For an op that yields. If it would have closed a directory that they have removed, the commit repeats that removal without those permissions. */
 void view_attributes_close_removed(struct replica_reconciliation *reconciliation,
                                    const struct view_sides *sides);
 

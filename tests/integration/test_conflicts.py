@@ -61,10 +61,11 @@ class TwoMounts(unittest.TestCase):
         self.b = self.enterContext(mounted(self.second, self.volume, name=f"{self.volume}-b")) + "/d"
 
     def commit(self, *nodes):
-        """As the timer does."""
+        """As the timer does. Both nodes then have the commit, because a prompt save can win against one that its node lacks."""
         for node in nodes:
             with node.api() as api:
                 api.call("node.commit_now")
+            (self.second if node is self.first else self.first).cli("ls", self.volume)
 
     def published(self):
         """Returns a directory with all files of the volume."""
@@ -240,6 +241,18 @@ class Conflicts(TwoMounts):
         self.run_in_both("mv private theirs; mkdir -m 755 private both", "mv private ours; mkdir -m 770 both")
 
         self.assertEqual([os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in ("ours", "both")], [0o700, 0o750])
+
+    def test_a_renamed_file_or_directory_takes_no_other_ones_owner(self):
+        self.begin(lambda top: subprocess.run("umask 022; echo old > file; mkdir run", shell=True, cwd=top, check=True))
+        self.run_in_both("rm file; echo new > file; mkdir -m 700 done; chown 7 file done", "mv file kept; mv run done")
+
+        self.assertEqual([os.stat(f"{self.a}/{name}").st_uid for name in ("kept", "done")], [os.getuid()] * 2)
+
+    def test_a_stale_replacement_restores_no_setuid(self):
+        self.begin(lambda top: subprocess.run("echo old > tool; chmod 4755 tool", shell=True, cwd=top, check=True))
+        self.run_in_both("chmod u-s tool", "sed -i s/old/new/ tool")
+
+        self.assertEqual((read(f"{self.a}/tool"), os.stat(f"{self.a}/tool").st_mode & 0o7777), (b"new\n", 0o755))
 
     def test_appends_merge_in_a_file_that_was_renamed_away_and_back(self):
         names = "hops", "commit", "linked", "late", "touched"

@@ -262,7 +262,9 @@ int view_previous_is_empty(const struct view_change *change, bool *ret_is)
     struct replica_version version = {0};
 
     const int rv = find_previous(change->view, &change->name, &change->newest, &version);
-    *ret_is = rv == 0 && version.entry.size == 0;
+
+    /* The record of a draft may lack its size. */
+    *ret_is = rv == 0 && version.entry.size == 0 && version.entry.blob.kind != REPLICA_BLOB_DRAFT;
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

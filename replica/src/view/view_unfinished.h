@@ -90,7 +90,7 @@ int view_previous_is_missing(const struct view_change *change, bool *ret_is);
 int view_previous_is_uncommitted(const struct view_change *change, bool *ret_is);
 /* Whether it would show a file that is not empty. */
 int view_previous_has_data(const struct view_change *change, bool *ret_has);
-/* Whether it would show an empty file. */
+/* Whether it would show a file that is known to be empty. */
 int view_previous_is_empty(const struct view_change *change, bool *ret_is);
 /* The object that the name was a link of. Errors: also NOTFOUND. */
 int view_previous_find_object(const struct view_change *change, struct replica_id *ret_object);

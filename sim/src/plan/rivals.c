@@ -180,7 +180,9 @@ static void check_log(struct run *run, const struct replica_volume *replica)
 
 struct judged {
     struct run *run;
+    size_t volume;
     const struct deed *commit;
+    struct replica_stamp stamp; /* of that commit */
     bool has_true_clocks;
 };
 
@@ -188,6 +190,59 @@ static bool is_at(const struct replica_op *op, const char *path)
 {
     return op->target == REPLICA_TARGET_PATH &&
            replica_bytes_compare(op->path.text, op->path.size, path, strlen(path)) == 0;
+}
+
+/* NULL: the deed is no commit that has returned with a delta. */
+static const struct delta_seen *find_delta(const struct run *run, size_t volume, const struct deed *deed)
+{
+    if (deed->kind != PLAN_DEED_COMMIT || deed->call->code != 0)
+        return NULL;
+
+    const struct replica_buffer *answer = &deed->call->answer;
+    const struct gossip_token token =
+        GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).token;
+    return token.dot.seq > 0 ? ledger_find(run->world->oracle, volume, &token.dot) : NULL;
+}
+
+struct save_search {
+    const struct deed *save;
+    bool is_found;
+};
+
+static int note_save(void *context, const struct replica_op *op)
+{
+    struct save_search *search = context;
+
+    search->is_found |= is_at(op, MODEL) && has_line(&op->entry, search->save);
+    return 0;
+}
+
+/* The stamp of the last commit before the judged one that has given the model that save. Zero: none has. */
+static struct replica_stamp find_last_stamp(const struct judged *judged, const struct deed *save)
+{
+    const struct rivals *rivals = judged->run->rivals;
+    struct replica_stamp last = {0};
+
+    for (size_t i = 0; i < rivals->n; i++) {
+        const struct delta_seen *delta = find_delta(judged->run, judged->volume, &rivals->deeds[i]);
+        struct save_search search = {.save = save};
+        if (delta == NULL || replica_stamp_compare(&delta->stamp, &judged->stamp) >= 0)
+            continue;
+
+        ledger_each_op(delta, note_save, &search);
+        if (search.is_found && replica_stamp_compare(&delta->stamp, &last) > 0)
+            last = delta->stamp;
+    }
+    return last;
+}
+
+/* Whether another commit has replaced the later save by the earlier one already, as one in flight may. That commit is judged itself. */
+static bool was_replaced(const struct judged *judged, const struct deed *later, const struct deed *earlier)
+{
+    const struct replica_stamp of_later = find_last_stamp(judged, later);
+    const struct replica_stamp of_earlier = find_last_stamp(judged, earlier);
+
+    return !replica_stamp_is_zero(&of_later) && replica_stamp_compare(&of_earlier, &of_later) > 0;
 }
 
 static void check_model(const struct judged *judged, const struct replica_entry *model)
@@ -205,7 +260,8 @@ static void check_model(const struct judged *judged, const struct replica_entry 
         else if (published != NULL && save->returned_ms != 0 &&
                  published->call->oracle.calls_at_answer <= save->call->calls_before &&
                  save->call->started_ms > published->call->started_ms + FLIGHT_MS &&
-                 judged->commit->call->started_ms > save->returned_ms + FLIGHT_MS)
+                 judged->commit->call->started_ms > save->returned_ms + FLIGHT_MS &&
+                 !was_replaced(judged, save, published))
             world_fail(judged->run->world, "node %zu replaces the save %u by the earlier save %u",
                        judged->commit->call->node, save->number, published->number);
     }
@@ -239,15 +295,16 @@ static bool has_true_clocks(const struct plan *plan)
 
 static void check_commit(struct run *run, size_t volume, const struct deed *commit)
 {
-    const struct replica_buffer *answer = &commit->call->answer;
-    const struct gossip_token token =
-        GOSSIP_ANSWER(struct gossip_committed, answer->data, answer->size).token;
-    struct judged judged = {.run = run, .commit = commit, .has_true_clocks = has_true_clocks(run->plan)};
+    const struct delta_seen *delta = find_delta(run, volume, commit);
+    if (delta == NULL)
+        return;
 
-    const struct delta_seen *delta =
-        token.dot.seq > 0 ? ledger_find(run->world->oracle, volume, &token.dot) : NULL;
-    if (delta != NULL)
-        ledger_each_op(delta, judge_op, &judged);
+    struct judged judged = {.run = run,
+                            .volume = volume,
+                            .commit = commit,
+                            .stamp = delta->stamp,
+                            .has_true_clocks = has_true_clocks(run->plan)};
+    ledger_each_op(delta, judge_op, &judged);
 }
 
 void plan_rivals_end(struct run *run)
@@ -258,8 +315,7 @@ void plan_rivals_end(struct run *run)
 
     note_returns(run);
     for (size_t i = 0; i < run->rivals->n; i++)
-        if (run->rivals->deeds[i].kind == PLAN_DEED_COMMIT && run->rivals->deeds[i].call->code == 0)
-            check_commit(run, volume, &run->rivals->deeds[i]);
+        check_commit(run, volume, &run->rivals->deeds[i]);
 
     for (size_t node = 0; node < run->nodes; node++)
         if (world_node_is_up(run->world, node) && oracle_is_voter(run->world, node, volume) &&

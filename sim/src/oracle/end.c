@@ -111,7 +111,7 @@ static void check_due(struct world *world, size_t node, size_t volume)
         if (put->volume != volume || !has_all_puts(world, node, volume))
             continue;
         look_in_volume(world, node, put->volume, &find);
-        if (put->oracle.may_be_aside)
+        if (put->oracle.may_be_aside || (!find.found && oracle_leftover_may_lose(world, put)))
             look_aside(world, node, put->volume, &find);
         if (!find.found)
             world_fail(world, "node %zu: edit %llu of %s was acknowledged by a commit, and is nowhere", node,

@@ -3,10 +3,12 @@
  * - An automatic commit publishes a put of such a writer at its path only under the condition TREE, which condition.c checks
  *   against the ledger.
  * - It does not do so if a commit that had returned, and that is newer than all that the writer saw, has removed that path.
- * - Otherwise the put is in lost+found. end.c accepts that place for no other put, so the puts of an heir stay at their paths. */
+ * - Otherwise the put is in lost+found. end.c accepts that place for no other put, so the puts of an heir stay at their paths,
+ *   unless they lose against a later write. */
 #include "oracle/promises.h"
 
 #include "replica/condition.h"
+#include "replica/hlc.h"
 #include "replica/number.h"
 #include "replica/view_leftover.h"
 
@@ -102,6 +104,26 @@ void oracle_leftover_requested(struct world *world, struct world_call *call)
     call->oracle.is_guarded = abandoned->life == call->life && !abandoned->has_last_commit;
     call->oracle.seen_hlc = abandoned->seen_hlc;
     abandoned->has_last_commit = false;
+}
+
+bool oracle_leftover_may_lose(const struct world *world, const struct world_call *put)
+{
+    /* Only the views of writers that have ended get automatic commits. An explicit one overrides any rival. */
+    if (hash_table_get(&world->oracle->abandoned, &put->view) == NULL)
+        return false;
+
+    for (size_t i = 0; i < world->calls_n; i++) {
+        const struct world_call *rival = world->calls[i];
+        if (rival->kind != CALL_EDIT || rival->edit == EDIT_OTHER ||
+            replica_id_equal(&rival->view, &put->view))
+            continue;
+
+        /* The writers' clocks decide, and a small error goes unnoticed. */
+        if (edit_touches(rival, edit_target(put)) &&
+            rival->started_ms + REPLICA_HLC_SKEW_MS >= put->started_ms)
+            return true;
+    }
+    return false;
 }
 
 bool oracle_leftover_is_aside(struct replica_path path)

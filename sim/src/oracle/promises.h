@@ -256,6 +256,8 @@ void oracle_leftover_inherited(struct world *world, const struct replica_id *vie
                                const struct world_call *edit);
 /* Whether an edit that begins now may become a part of its view's leftovers. */
 bool oracle_leftover_is_mixed(const struct world *world, const struct world_call *edit);
+/* Whether an automatic commit may have found a later write of another view at the put's path. */
+bool oracle_leftover_may_lose(const struct world *world, const struct world_call *put);
 /* The call is for an automatic commit. */
 void oracle_leftover_requested(struct world *world, struct world_call *call);
 void oracle_leftover_committed(struct world *world, const struct world_call *call,

@@ -253,6 +253,18 @@ class Files(JobTest):
         self.page.go("/compare/v/v%40none")
         self.page.see("none", ".compare [role=status]")
 
+    def test_a_commit_leaves_the_focus_in_a_comparison(self):
+        self.commit({"changed": b"old"})
+        self.node.cli("tag", "v", "v1")
+        self.commit({"changed": b"newer"})
+        self.open("/compare/v")
+        self.page.see_rows([["changed"]], cells=slice(1))
+        self.page.run("document.querySelector('tbody a').focus()")
+
+        self.commit({"added": b""})
+        self.page.see_rows([["added"], ["changed"]], cells=slice(1))
+        self.assertEqual(self.page.run("return document.activeElement.innerText"), "3 B")
+
     def test_a_long_comparison_has_pages(self):
         self.commit({"kept": b""})
         self.node.cli("tag", "v", "v1")

@@ -1,5 +1,5 @@
 // What has changed between a tag and another version, as `remora diff` lists it.
-import { h, say, sayMarked, table } from "./dom.js";
+import { each, h, say, sayMarked, table } from "./dom.js";
 import { comparison, head, place } from "./head.js";
 import { call, messageOf } from "./node.js";
 import { onChange, Turns } from "./reload.js";
@@ -24,6 +24,8 @@ function changes(store, version, source) {
   /** @type {string | null} */
   let next = null;
   let isFirstPage = true;
+  /** @type {any[]} */
+  let listed = [];
 
   /** @param {any} change */
   function makeRow(change) {
@@ -36,7 +38,7 @@ function changes(store, version, source) {
   async function load(after) {
     const turn = turns.begin();
     isFirstPage = after === null;
-    more.hidden = true;
+    if (!isFirstPage) more.hidden = true;
     try {
       // The node ends a page after some work, also if it has found no change by then.
       const found = [];
@@ -48,14 +50,17 @@ function changes(store, version, source) {
       } while (after !== null && found.length < PAGE);
 
       next = after;
-      if (isFirstPage) body.replaceChildren();
-      body.append(...found.map(makeRow));
+      listed = isFirstPage ? found : [...listed, ...found];
+
+      // Each commit reloads the list. A row that is still right keeps its element, or else a click on it could get lost.
+      each(body, listed, (change) => JSON.stringify(change), makeRow, () => {});
       more.hidden = next === null;
       if (body.children.length === 0) say(message, "The two versions are the same.");
       else say(message, `${plural(body.children.length, "change")}${next === null ? "." : " shown; there may be more."}`);
     } catch (problem) {
       if (turn.aborted) return;
       body.replaceChildren();
+      more.hidden = true;
       sayMarked(message, messageOf(problem));
     }
     element.hidden = body.children.length === 0;

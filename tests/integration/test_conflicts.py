@@ -213,6 +213,24 @@ class Conflicts(TwoMounts):
 
         self.assertEqual([os.stat(f"{self.a}/{name}").st_mode & 0o777 for name in ("early", "late")], [0o755, 0o755])
 
+    def test_a_reload_does_not_let_a_write_in_a_split_directory_undo_a_stale_chmod(self):
+        self.begin(lambda top: os.mkdir(f"{top}/run", 0o755))
+        stale = self.enterContext(mounted(self.first, self.volume, name=f"{self.volume}-stale")) + "/d"
+        os.rmdir(f"{self.a}/run")
+        write(f"{self.b}/run/new", b"new")
+        self.commit(self.second, self.first)
+        self.second.cli("reload", self.b)
+
+        write(f"{self.b}/run/more", b"more")
+        os.chmod(f"{stale}/run", 0o700)
+        self.commit(self.first)
+        self.second.cli("reload", self.b)
+        self.commit(self.second)
+
+        for node, top in (self.first, self.a), (self.second, self.b):
+            node.cli("reload", top)
+            self.assertEqual((sorted(os.listdir(f"{top}/run")), os.stat(f"{top}/run").st_mode & 0o777), (["more", "new"], 0o700))
+
     def test_an_uncommitted_write_in_a_split_directory_hides_no_chmod(self):
         self.split("written", "closed")
         subprocess.run("touch written/more; chmod 500 closed", shell=True, cwd=self.b, check=True)

@@ -625,6 +625,8 @@ static int put_record(struct replica_view *view, uint64_t generation, const stru
         rv = find_base(view, change->name, found, &beneath, &in_snapshot, &record, &unlinked);
     if (rv == 0)
         view_seen_set(view, found == 0 ? &beneath : NULL, &in_snapshot.entry, &record);
+    if (change->revives)
+        record.trace.seen = (struct entry_seen){.file = *change->entry};
     if (origin.origin.path.size > 0 || record.base_generation > 0 || !replica_stamp_is_zero(&record.base))
         record.origin = origin.origin; /* Without a base, a file is new anyway. */
     *ret_added = found != 0 || beneath.derived || beneath.generation != generation;

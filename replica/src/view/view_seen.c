@@ -60,7 +60,9 @@ int view_seen_find(const struct replica_view *view, const struct replica_target_
 
     /* Without a content id, the record has no such file, or only a draft that was never settled. */
     const struct entry_seen *seen = &oldest.trace.seen;
-    if (rv != REPLICA_E_NOTFOUND || seen->file.blob.kind != REPLICA_BLOB_CONTENT) {
+    const bool is_known =
+        seen->file.blob.kind == REPLICA_BLOB_CONTENT || seen->file.kind == REPLICA_KIND_DIRECTORY;
+    if (rv != REPLICA_E_NOTFOUND || !is_known) {
         view_record_close(&oldest);
         return rv;
     }
@@ -69,21 +71,4 @@ int view_seen_find(const struct replica_view *view, const struct replica_target_
     *ret_seen =
         (struct replica_version){.bytes = oldest.bytes, .entry = seen->file, .stamp.commit = seen->commit};
     return 0;
-}
-
-int view_seen_find_remainder(const struct replica_view *view, struct replica_path full,
-                             struct replica_version *ret_seen)
-{
-    const struct replica_target_name name = view_name_of(full);
-    const struct replica_map map = view_map(view);
-
-    /* A removal keeps the directory's last entry. A reload may have brought later versions since. */
-    int rv = replica_map_get(&map, &name, view->info.options.snapshot, ret_seen);
-    for (size_t i = 0; rv == 0 && !ret_seen->tombstone && i < VIEW_VERSIONS_MAX; i++)
-        rv = replica_map_get(&map, &name, ret_seen->apply_seq - 1, ret_seen);
-
-    if (rv != 0 || ret_seen->entry.kind != REPLICA_KIND_DIRECTORY)
-        map_show_default_directory(ret_seen);
-    ret_seen->tombstone = false;
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }

@@ -2,7 +2,9 @@
  *
  * A commit needs that file to tell what its view has changed (replica/view_reconcile.h). The record's base only names it. After a
  * reload, no snapshot keeps that version, and the history may lack it: it expires, and a node that catches up by a copy of the map never gets it.
- * Only edits and appends store that file. A save or a removal does not depend on it. */
+ * Only edits and appends store that file. A save or a removal does not depend on it.
+ *
+ * A revived directory has no base at all, so its record keeps the entry with which it was shown. */
 #ifndef REPLICA_SRC_VIEW_SEEN_H
 #define REPLICA_SRC_VIEW_SEEN_H
 
@@ -24,8 +26,5 @@ static inline bool view_seen_is_revival(const struct replica_entry *entry, const
 {
     return entry->kind == REPLICA_KIND_DIRECTORY && intent->kind == ENTRY_EDIT;
 }
-/* Finds the entry with which that directory was shown. Errors: CORRUPT, IO, NOMEM. */
-int view_seen_find_remainder(const struct replica_view *view, struct replica_path full,
-                             struct replica_version *ret_seen);
 
 #endif

@@ -186,11 +186,14 @@ static int find_seen(struct replica_reconciliation *reconciliation, struct view_
 {
     struct replica_view *view = reconciliation->step->view;
     const struct replica_op *op = &sides->op;
+    const struct replica_target_name name = view_name_of_op(op);
     int rv = REPLICA_E_NOTFOUND;
 
     if (replica_stamp_is_zero(&op->base)) {
         if (!op->tombstone && view_seen_is_revival(&op->entry, &sides->intent))
-            return view_seen_find_remainder(view, op->path, &sides->seen);
+            rv = view_seen_find(view, &name, &sides->seen);
+        if (rv != REPLICA_E_NOTFOUND)
+            return rv;
 
         sides->seen.tombstone = true;
         return 0;
@@ -243,6 +246,17 @@ bool view_sides_is_own_commit(const struct replica_view *view, const struct repl
     return false;
 }
 
+/* The `chmod` of a stale writer changes the entry that a directory's removal keeps. Our revival may be older, although a reload has
+ * brought that change into the snapshot since. */
+static bool has_remainder_changed(const struct view_sides *sides)
+{
+    const struct replica_entry *seen = &sides->seen.entry, *theirs = &sides->theirs.entry;
+    assert(sides->theirs.tombstone);
+
+    return seen->kind == REPLICA_KIND_DIRECTORY && theirs->kind == REPLICA_KIND_DIRECTORY &&
+           seen->mode != theirs->mode;
+}
+
 static bool is_unseen(const struct replica_view *view, const struct view_sides *sides)
 {
     const struct replica_version *theirs = &sides->theirs;
@@ -256,7 +270,7 @@ static bool is_unseen(const struct replica_view *view, const struct view_sides *
 
     /* A new file has no base, whether or not the view knows of a removal there. */
     if (replica_stamp_is_zero(&sides->op.base) && theirs->tombstone)
-        return theirs->apply_seq > view->info.options.snapshot;
+        return theirs->apply_seq > view->info.options.snapshot || has_remainder_changed(sides);
 
     return replica_stamp_compare(&theirs->stamp, &sides->op.base) > 0;
 }

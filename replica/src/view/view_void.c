@@ -149,10 +149,8 @@ static int check_needless_revival(struct replica_view *view, const struct replic
         return rv;
 
     rv = replica_map_get(&map, name, view->info.options.snapshot, &version);
-    if (rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY) {
-        rv = view_seen_find_remainder(view, name->path, &version);
-        *ret_is = rv == 0 && replica_entry_equal(&record->entry, &version.entry);
-    }
+    if (rv == 0 && !version.tombstone && version.entry.kind == REPLICA_KIND_DIRECTORY)
+        *ret_is = replica_entry_equal(&record->entry, &record->trace.seen.file);
 
     replica_version_close(&version);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

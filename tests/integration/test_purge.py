@@ -349,7 +349,7 @@ class OnOneNode(remora.AloneTest):
         shutil.copytree(f"{node.data}/map", f"{node.data}/map.damaged-1")
         node.start().wait_cluster()
         self.assertIn("/quarantine/", found(node, edits["secret"])[0])
-        node.cli("purge", "v", "/secret")
+        self.assertIn(b"quarantine", node.cli("purge", "-q", "v", "/secret").stdout)
         self.assertEqual(found(node, tiny, edits["secret"]), [])
         self.assertTrue(found(node, edits["other"]))
         self.assertIn(b"quarantine", node.cli("purge", "v", "--status").stdout)

@@ -264,7 +264,8 @@ static int remove_name(struct purge_build *build, const struct purge_item *item)
     return rv == 0 && op.tombstone ? remove_from_index(build, record) : rv;
 }
 
-/* Release 0.2 cannot decode the path of a record. If there is no data to match either, it needs the encoded path. */
+/* A further round writes a record only if it has found a digest. So a tag's entry without data, such as a symbolic link, gives that
+ * of its encoded path. */
 static int record_version(struct purge_build *build, const struct purge_item *item)
 {
     const enum replica_kind kind = item->version->entry.kind;

@@ -53,8 +53,7 @@ enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 #define NODE_FEATURE_REVOCATION (UINT64_C(1) << 3)
 /* The data directory of the node is encrypted. */
 #define NODE_FEATURE_ENCRYPTED (UINT64_C(1) << 4)
-/* Set by the node, because release 0.4 denies volumes with an origin to a peer without it. */
-#define NODE_FEATURE_ORIGINS (UINT64_C(1) << 5)
+/* Bit 5 has no meaning, but release 0.7 sets it. */
 /* Set by the node: connections with a peer that has this bit too carry messages in both directions. */
 #define NODE_FEATURE_TWO_WAY (UINT64_C(1) << 6)
 

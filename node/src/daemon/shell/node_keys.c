@@ -94,12 +94,11 @@ static int listen_at(struct node *node, const char *listen, size_t gate, char **
 
 int node_keys_speak(struct node *node, char **ret_message)
 {
-    struct node_transport_self self = {
-        .hello = {.store = node->store->id,
-                  .generation = node->store->generation,
-                  .features = NODE_FEATURE_REVOCATION | NODE_FEATURE_ORIGINS | NODE_FEATURE_TWO_WAY,
-                  .protocol_min = NODE_PROTOCOL_MIN,
-                  .protocol_max = NODE_PROTOCOL_MAX}};
+    struct node_transport_self self = {.hello = {.store = node->store->id,
+                                                 .generation = node->store->generation,
+                                                 .features = NODE_FEATURE_REVOCATION | NODE_FEATURE_TWO_WAY,
+                                                 .protocol_min = NODE_PROTOCOL_MIN,
+                                                 .protocol_max = NODE_PROTOCOL_MAX}};
     assert(node->store != NULL && node->transport != NULL);
     if (node->principal.is_encrypted)
         self.hello.features |= NODE_FEATURE_ENCRYPTED;

@@ -21,6 +21,7 @@ DIRECTORY = pathlib.Path(__file__).resolve().parent / "formats"
 STORE_2 = DIRECTORY / "store-2.tar.xz"  # by the first release
 STORE_3 = DIRECTORY / "store-3.tar.xz"  # by 72f448f0
 STORE_4 = DIRECTORY / "store-4.tar.xz"  # by a version between 0.1 and 0.2
+STORE_5 = DIRECTORY / "store-5.tar.xz"  # by c88d5828, which is also before 0.2
 MOUNT_3 = "/tmp/remora-store-3"  # the view's label in STORE_3 has this path
 BASE_3 = 3 * MIB  # several chunks, so that a draft stores only those that it changes
 FILES = {"tiny": 100, "packed": 5000, "whole": 200_000}
@@ -100,7 +101,7 @@ def make_store_3():
 
 
 def versions_4():
-    """The versions of a file in STORE_4. Each differs from the former one in one chunk."""
+    """The versions of a file in STORE_4 and STORE_5. Each differs from the former one in one chunk."""
     version = bytearray(b"".join(data(f"chunk{i}", 1 << 20) for i in range(4)))
     yield bytes(version)
     for chunk in (1, 2):
@@ -108,7 +109,7 @@ def versions_4():
         yield bytes(version)
 
 
-def make_store_4():
+def make_store_with_versions(path):
     """Needs a file system without reflinks.
     The later versions of m:/file have chunks in the files of the earlier ones. The node is killed after an uncommitted put."""
     with remora.Alone() as node:
@@ -124,7 +125,7 @@ def make_store_4():
             source.flush()
             api.call("fs.put", view=view, entries=[{"path": "put", "kind": "file", "fd": 0}], fds=[source.fileno()])
             node.kill()
-        with tarfile.open(STORE_4, "w:xz") as archive:
+        with tarfile.open(path, "w:xz") as archive:
             archive.add(node.data, "store", filter=lambda entry: None if os.path.basename(entry.name) in ("RESERVE", "LOG") else entry)
 
 
@@ -247,5 +248,7 @@ if __name__ == "__main__":
     number = int(sys.argv[1])
     if number in CLUSTERS:
         make_cluster(CLUSTERS[number])
+    elif number >= 4:
+        make_store_with_versions({4: STORE_4, 5: STORE_5}[number])
     else:
-        {2: make_store_2, 3: make_store_3, 4: make_store_4}[number]()
+        {2: make_store_2, 3: make_store_3}[number]()

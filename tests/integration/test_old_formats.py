@@ -15,8 +15,8 @@ import buckets
 import remora
 from bucket_cluster import BucketCluster
 from mounting import mounted, needs_fuse
-from old_formats import (BASE_3, BUCKET_VOLUMES, CLUSTERS, FILES, KEEP_HISTORY, MIB, MOUNT_3, QUOTA, STORE_2, STORE_3, STORE_4, data,
-                         new_cluster, versions_4, write_tree)
+from old_formats import (BASE_3, BUCKET_VOLUMES, CLUSTERS, FILES, KEEP_HISTORY, MIB, MOUNT_3, QUOTA, STORE_2, STORE_3, STORE_4, STORE_5,
+                         data, new_cluster, versions_4, write_tree)
 from purges import answer, found, wait_complete
 
 
@@ -97,15 +97,22 @@ class Store(Case):
         node.wait_cluster()
         with open(os.path.join(node.data, "FORMAT"), "rb") as file:
             self.assertEqual(file.readline(), b"remora store 9\n")
-        self.assertRegex(node.tail(1 << 20), "(?s)store_migrating .* store_migrated ")
+        if store != STORE_5:  # Its contents need no conversion.
+            self.assertRegex(node.tail(1 << 20), "(?s)store_migrating .* store_migrated ")
         self.assertNotIn("contents_lost", node.tail(1 << 20))
         self.assertEqual(sorted(os.listdir(f"{node.data}/contents")), ["data", "draft", "quarantine", "tmp"])
         self.assertLessEqual(inodes, {os.stat(path).st_ino for path in glob.glob(f"{node.data}/contents/data/*/*")})  # Nothing was copied.
         return node
 
     def test_format_4_opens_with_shared_chunks_and_an_uncommitted_put(self):
+        self.check_versions(STORE_4)
+
+    def test_format_5_opens_with_shared_chunks_and_an_uncommitted_put(self):
+        self.check_versions(STORE_5)
+
+    def check_versions(self, store):
         with remora.scratch() as directory:
-            node = self.start(directory, STORE_4)
+            node = self.start(directory, store)
             self.check_filled(node)
             commits = json.loads(node.cli("log", "m", "--json").stdout)["commits"]
             for commit, expected in zip(reversed(commits), versions_4(), strict=True):

@@ -7,8 +7,8 @@ A *case* is a part with a seed. A part passes on a commit if these cases pass:
 - its fixed cases in cases.txt;
 - the case of each earlier failure that is still open.
 
-A failure closes when its case passes on code that has changed since. On the same code, a pass only shows that the fault is rare.
-The one exception is a failure that somebody has blamed on the machine, in writing.
+A failure closes when somebody has explained it, and its case then passes. The explanation is the commit that has fixed the fault, or
+a fault of the machine. Without one, a pass only shows that the fault is rare.
 """
 
 import dataclasses
@@ -41,6 +41,9 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 CASES = ROOT / "tests/cases.txt"
 RECORDS = pathlib.Path(os.environ.get("XDG_STATE_HOME") or pathlib.Path.home() / ".local/state") / "remora"
 CTEST_RESULT = re.compile(r"Test +#\d+: (\S+) \.*(.*)")
+ADVICE = """A failure keeps its part due until it is explained, and its case then passes.
+Name the commit that has fixed it:      sh tests/run.sh fixed N COMMIT
+If the machine was at fault, say why:   sh tests/run.sh blame-machine N REASON"""
 
 
 @dataclasses.dataclass
@@ -59,31 +62,40 @@ class Failure:
     number: int
     case: Case
     commit: str
-    reason: str = ""  # why the machine was at fault
-    closed_on: str = ""  # the commit on which its case has passed
+    fix: str = ""  # the commit that is said to have fixed it
+    reason: str = ""  # or why the machine was at fault
+    closed_on: str = ""  # the commit on which its case has passed since
 
     @property
     def log(self) -> pathlib.Path:
         return RECORDS / f"failures/{self.number}.log"
 
     def save(self) -> None:
-        self.log.with_suffix(".json").write_text(json.dumps(dataclasses.asdict(self)))
+        """A full disk must not leave an empty record."""
+        draft = self.log.with_suffix(".tmp")
+        draft.write_text(json.dumps(dataclasses.asdict(self)))
+        draft.replace(self.log.with_suffix(".json"))
+
+    def counts_here(self, commit: str) -> bool:
+        """Whether a fix or a pass on that commit also holds for HEAD. If the failure was on another branch, it holds only until
+        that branch is merged."""
+        if not commit or not contains("HEAD", commit):
+            return False
+        return contains(commit, self.commit) or not contains("HEAD", self.commit)
 
     def is_open(self) -> bool:
-        """A fix counts only for the commits that contain it."""
-        return not self.closed_on or git("merge-base", "--is-ancestor", self.closed_on, "HEAD").returncode != 0
+        return not self.counts_here(self.closed_on)
 
-    def may_close(self) -> bool:
-        """A change of the manual alone fixes nothing, and neither does an older commit. After an error of git, no change is known."""
-        if self.reason:
-            return True
-        if git("merge-base", "--is-ancestor", "HEAD", self.commit).returncode == 0:
-            return False
-        return git("diff", "--quiet", self.commit, "HEAD", "--", ".", ":!*.md", ":!tests/cases.txt").returncode == 1
+    def is_explained(self) -> bool:
+        return bool(self.reason) or self.counts_here(self.fix)
 
 
 def git(*arguments: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(["git", "-C", str(ROOT), *arguments], capture_output=True, text=True, check=False)
+
+
+def contains(commit: str, ancestor: str) -> bool:
+    return git("merge-base", "--is-ancestor", ancestor, commit).returncode == 0
 
 
 def head() -> str:
@@ -98,7 +110,7 @@ def clean_commit() -> str | None:
 
 
 def unedited_commit() -> str | None:
-    """A failure counts unless the code is being edited. A stray file, or a new fixed case, must not hide it."""
+    """A failure counts unless the code is being edited. A stray file, an edit of the manual or a new fixed case must not hide it."""
     if git("status", "--porcelain", "--untracked-files=no", "--", ".", ":!*.md", ":!tests/cases.txt").stdout:
         return None
     return head() or None
@@ -107,7 +119,10 @@ def unedited_commit() -> str | None:
 def all_failures() -> list[Failure]:
     failures = []
     for path in RECORDS.glob("failures/*.json"):
-        fields = json.loads(path.read_text())
+        try:
+            fields = json.loads(path.read_text())
+        except ValueError as problem:
+            raise ValueError(f"{path} is damaged: {problem}") from problem
         fields["case"] = Case(**fields["case"])
         failures.append(Failure(**fields))
     return sorted(failures, key=lambda failure: failure.number)
@@ -124,11 +139,12 @@ def open_failures(run: str, part: str) -> list[Failure]:
 def record_failure(case: Case, commit: str, log: pathlib.Path) -> None:
     number = 1 + max((failure.number for failure in all_failures()), default=0)
     failure = Failure(number, case, commit)
-    failure.log.parent.mkdir(parents=True, exist_ok=True)
-    shutil.copy(log, failure.log)
-    failure.save()
-
     (RECORDS / case.run / case.part).unlink(missing_ok=True)  # An earlier pass was luck.
+
+    # The log is the most likely not to fit on the disk.
+    failure.log.parent.mkdir(parents=True, exist_ok=True)
+    failure.save()
+    shutil.copy(log, failure.log)
 
 
 def record_pass(run: str, part: str, commit: str, seconds: float) -> None:
@@ -145,9 +161,17 @@ def is_due(run: str, part: str) -> bool:
     return not last_pass(run, part).startswith(f"{clean_commit()} ") or bool(open_failures(run, part))
 
 
-def fixed_cases(run: str, part: str) -> list[Case]:
-    rows = [line.split() for line in CASES.read_text().splitlines() if not line.startswith("#")]
-    return [Case(run, part, int(row[1]), row[2:]) for row in rows if run == "gate" and row[:1] == [part]]
+def fixed_cases() -> list[Case]:
+    cases = []
+    for number, line in enumerate(CASES.read_text().splitlines(), 1):
+        match line.partition("#")[0].split():
+            case []:
+                pass
+            case [part, seed, *tests] if part in PARTS["gate"] and seed.isdecimal():
+                cases.append(Case("gate", part, int(seed), tests))
+            case _:
+                raise ValueError(f"line {number} of tests/cases.txt must begin with a part of the gate and a seed")
+    return cases
 
 
 def own_case(run: str, part: str) -> Case:
@@ -169,18 +193,22 @@ def try_case(case: Case) -> Case | None:
     environment = {**os.environ, "REMORA_SEED": str(case.seed)}
     has_failed = False
     passed: set[str] = set()
+    skipped: set[str] = set()
     try:
         with output.open("w") as copy, subprocess.Popen(command, cwd=ROOT, env=environment, stdout=subprocess.PIPE,
                                                         stderr=subprocess.STDOUT, text=True, errors="replace") as part:
             assert part.stdout is not None
             for line in part.stdout:
                 copy.write(line)
-                result = CTEST_RESULT.search(line)
-                if result and "***" in result[2] and "***Skipped" not in result[2] and result[1] not in failed.tests:
-                    failed.tests.append(result[1])
-                elif result and "***" not in result[2]:
-                    passed.add(result[1])
                 print(line, end="", flush=True)
+                if not (result := CTEST_RESULT.search(line)):
+                    continue
+                if "***Skipped" in result[2]:
+                    skipped.add(result[1])
+                elif "***" not in result[2]:
+                    passed.add(result[1])
+                elif result[1] not in failed.tests:
+                    failed.tests.append(result[1])
         has_failed = part.returncode != 0
     finally:
         # A signal is no failure, but it does not undo one either.
@@ -190,7 +218,13 @@ def try_case(case: Case) -> Case | None:
     if has_failed:
         return failed
 
-    # A test that was renamed, moved to another part or skipped has proved nothing. Its successor is among the part's tests.
+    # A skip proves no fix.
+    suspects = {test for failure in open_failures(case.run, case.part) if not failure.reason for test in failure.case.tests}
+    if unproved := sorted((suspects & skipped) - passed):
+        print(f"=== {', '.join(unproved)} has an open failure, but was skipped")
+        return Case(case.run, case.part, case.seed, unproved)
+
+    # Neither does a test that was renamed. Its successor is among the part's tests.
     if missing := [test for test in case.tests if test not in passed]:
         print(f"=== {', '.join(missing)} did not run, so the whole part runs with this seed")
         return try_case(Case(case.run, case.part, case.seed, []))
@@ -205,8 +239,8 @@ def try_part(run: str, part: str) -> bool:
     earlier = open_failures(run, part)
     own = own_case(run, part)
     cases: list[Case] = []
-    for case in [*(failure.case for failure in earlier), *fixed_cases(run, part)]:
-        if case.seed != own.seed and case not in cases:
+    for case in [*(failure.case for failure in earlier), *fixed_cases()]:
+        if (case.run, case.part) == (run, part) and case.seed != own.seed and case not in cases:
             cases.append(case)
     failed_seeds = {case.seed for case in [*cases, own] if try_case(case)}
 
@@ -217,9 +251,13 @@ def try_part(run: str, part: str) -> bool:
         return not failed_seeds and not open_failures(run, part)
 
     for failure in earlier:
-        if failure.case.seed not in failed_seeds and failure.may_close():
+        if failure.case.seed in failed_seeds:
+            continue
+        if failure.is_explained():
             failure.closed_on = commit
             failure.save()
+        else:
+            print(f"=== the case of failure {failure.number} has passed this time, but nobody has explained that failure")
 
     if failed_seeds or open_failures(run, part):
         return False
@@ -227,24 +265,30 @@ def try_part(run: str, part: str) -> bool:
     return True
 
 
-def print_failures(run: str, part: str) -> None:
-    for failure in failures_of(run, part):
-        # A reason stays in sight on the commits that rely on it.
-        if failure.is_open() or (failure.reason and head() in (failure.commit, failure.closed_on)):
-            tests = ", ".join(failure.case.tests) or "the part"
-            print(f"      failure {failure.number}: {tests}, with seed {failure.case.seed}, on {failure.commit}: {failure.log}")
-            if failure.reason:
-                print(f"        blamed on the machine: {failure.reason}")
+def print_failure(failure: Failure) -> None:
+    case = failure.case
+    print(f"      failure {failure.number}: {', '.join(case.tests) or 'the part'}, with seed {case.seed}, on {failure.commit}: {failure.log}")
+
+    if failure.reason:
+        print(f"        blamed on the machine: {failure.reason}")
+    elif failure.fix:
+        print(f"        fixed by {failure.fix} {git('log', '-1', '--format=%s', failure.fix).stdout.strip()}")
+
+    if failure.is_open():
+        print(f"        open. To repeat it: REMORA_SEED={case.seed} sh tests/part.sh {case.run} {case.part} again.log", *case.tests)
 
 
 def print_parts(title: str, run: str, parts: list[str]) -> None:
     print(title)
     for part in parts:
         print(f"  {part:14} {'due' if is_due(run, part) else 'passed':7} {last_pass(run, part)}".rstrip())
-        print_failures(run, part)
+        for failure in failures_of(run, part):
+            print_failure(failure)
 
 
 def status() -> int:
+    if clean_commit() is None:
+        print("The tree has uncommitted changes, so every part is due.")
     print_parts("continuous integration", "gate", GROUPS["ci"])
     print_parts("the gate: data safety", "gate", GROUPS["safety"])
     print_parts("the gate: platforms", "gate", GROUPS["platforms"])
@@ -255,6 +299,9 @@ def status() -> int:
 def choose_parts(run: str, words: list[str]) -> list[str]:
     """Without a word, these are the parts that are due. A group stands for its due parts."""
     if not words:
+        # Such a run takes hours, and would record no pass.
+        if changes := git("status", "--short").stdout.rstrip():
+            raise ValueError(f"commit or remove these changes first, or name the parts to run:\n{changes}")
         return [part for part in PARTS[run] if is_due(run, part)]
 
     parts = []
@@ -278,32 +325,70 @@ def judge(run: str, parts: list[str]) -> int:
         return 0
 
     print_parts("=== failed:", run, failed)
-    print("A failure keeps its part due until its case passes on a commit that has fixed it.\n"
-          "If the machine was at fault, say why: sh tests/run.sh blame-machine N REASON")
+    print(ADVICE)
     return 1
 
 
 def explore(parts: list[str]) -> int:
     seed = int(os.environ.get("REMORA_SEED", int(time.time()) * SEEDS_OF_A_CASE))
-    code = 0
-    for part in parts:
-        if failed := try_case(Case("gate", part, seed, [])):
-            with CASES.open("a") as cases:
-                print(failed, file=cases)
-            print(f"=== failed: {failed}; commit this new line of tests/cases.txt with the fix")
-            code = 1
-    return code
+    failed = [case for part in parts if (case := try_case(Case("gate", part, seed, [])))]
+    if not failed:
+        print("=== passed")
+        return 0
+
+    known = fixed_cases()
+    with CASES.open("a") as cases:
+        cases.writelines(f"{case}\n" for case in failed if case not in known)
+
+    print_parts("=== failed:", "gate", [case.part for case in failed])
+    print(ADVICE)
+    print("tests/cases.txt now has these seeds. Commit them with the fix, unless the machine was at fault.")
+    return 1
+
+
+def find_open_failure(number: str) -> Failure:
+    for failure in all_failures():
+        if str(failure.number) == number and failure.is_open():
+            return failure
+    raise ValueError(f"there is no open failure {number}; `status` shows their numbers")
+
+
+def advise_rerun(case: Case) -> int:
+    unexplained = [str(failure.number) for failure in open_failures(case.run, case.part) if not failure.is_explained()]
+    if unexplained:
+        print(f"These failures of {case.part} still need an explanation: {', '.join(unexplained)}")
+    else:
+        print(f"Now run its case again: sh tests/run.sh {case.run} {case.part}")
+    return 0
+
+
+def note_fix(words: list[str]) -> int:
+    fix = git("rev-parse", "--verify", "--short=12", f"{words[1]}^{{commit}}").stdout.strip() if len(words) == 2 else ""
+    if not fix:
+        raise ValueError("`fixed` takes the number of a failure, and the commit that has fixed it")
+
+    # Each failed try has its own record and log, and the fix covers them all.
+    case = find_open_failure(words[0]).case
+    tries = [failure for failure in open_failures(case.run, case.part) if failure.case == case]
+    for failure in tries:
+        if fix == failure.commit or not failure.counts_here(fix):
+            raise ValueError(f"failure {failure.number} happened on {failure.commit}, so the fix must be a later commit of this branch")
+
+    for failure in tries:
+        failure.fix, failure.reason = fix, ""
+        failure.save()
+    return advise_rerun(case)
 
 
 def blame_machine(words: list[str]) -> int:
     reason = " ".join(words[1:]).strip()
-    for failure in all_failures():
-        if reason and str(failure.number) == words[0]:
-            failure.reason = reason
-            failure.save()
-            print(f"Now run its case again: sh tests/run.sh {failure.case.run} {failure.case.part}")
-            return 0
-    raise ValueError("blame-machine takes the number of a failure, which `status` shows, and the reason")
+    if not reason:
+        raise ValueError("`blame-machine` takes the number of a failure, and the reason")
+
+    failure = find_open_failure(words[0])
+    failure.reason = reason
+    failure.save()
+    return advise_rerun(failure.case)
 
 
 def main(arguments: list[str]) -> int:
@@ -312,9 +397,12 @@ def main(arguments: list[str]) -> int:
     command, *words = arguments[only_check:]
     if command == "status":
         return status()
+    if command == "fixed":
+        return note_fix(words)
     if command == "blame-machine":
         return blame_machine(words)
 
+    fixed_cases()  # A mistake in that file must not wait for its part.
     if command == "explore":
         # A group stands for all its parts here, because a part that has passed can still fail with another seed.
         parts = choose_parts("gate", [part for word in words for part in GROUPS.get(word, [word])] or EXPLORED_PARTS)
@@ -334,3 +422,5 @@ if __name__ == "__main__":
     except ValueError as problem:
         print(f"tests/run.sh: {problem}", file=sys.stderr)
         sys.exit(2)
+    except KeyboardInterrupt:
+        sys.exit("tests/run.sh: interrupted; the failures so far are recorded")

@@ -110,19 +110,22 @@ run_part() {
         ;;
     slow-disk)
         build release
-        export REMORA_TEST_SEED="$REMORA_SEED"
         wrapper="/usr/bin/python3 tests/integration/on_slow_disk.py"
-        run_ctest release -j "$(nproc)" -L slow-disk
+        jobs=$(nproc)
+        run_ctest release -L slow-disk
         ;;
     differential)
-        export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15 REMORA_TEST_SEED="$REMORA_SEED"
+        export REMORA_DIFFERENTIAL_SECONDS=120 REMORA_FSSPEC_SECONDS=60 REMORA_SEEDS=15
         export REMORA_TRIAL_SEEDS="$REMORA_SEED..$((REMORA_SEED + 7))"
         check release -L differential
         export REMORA_TEST_LONG=1 REMORA_PODS=200
         check release -R '^integration.test_claims_random$'
         ;;
     integration-?) check release -L integration -LE timed -I "${1#*-},,3" ;;
-    timed) check release -j 1 -L timed ;;
+    timed)
+        jobs=1
+        check release -L timed
+        ;;
     asan)
         [ $full = yes ] || target=short
         # Recording 30 frames for each allocation takes a sixth of the time. A test that is run by hand shows them all.
@@ -132,13 +135,14 @@ run_part() {
         ;;
     asan-?) check asan -L integration -I "${1#*-},,3" ;;
     fuzz)
+        jobs=$(nproc)
         if [ $full = yes ]; then
             export REMORA_FUZZ_SECONDS="${REMORA_FUZZ_SECONDS:-60}"
-            check fuzz -j "$(nproc)" -L fuzz
+            check fuzz -L fuzz
         else
             export REMORA_FUZZ_SECONDS="${REMORA_FUZZ_SECONDS:-5}"
             target=fuzzers
-            check asan -j "$(nproc)" -L fuzz # It shares the build of continuous integration.
+            check asan -L fuzz # It shares the build of continuous integration.
         fi
         ;;
     tsan) check tsan -L threaded ;;

@@ -6,6 +6,7 @@
 #   sh tests/run.sh full [PART …]      the long run: full sizes, which a release does not need
 #   sh tests/run.sh explore [PART …]   parts of the gate with fresh seeds. A seed that fails becomes a case in tests/cases.txt
 #   sh tests/run.sh status             which parts have passed on this commit, and which failures keep the others due
+#   sh tests/run.sh fixed N COMMIT     names the commit that has fixed failure N, so that a pass of its case closes it
 #   sh tests/run.sh blame-machine N REASON   says why failure N was the machine's, so that its case may pass without a fix
 #
 # part.sh says what each part runs. gate.py chooses the parts and seeds of the longer runs, and remembers their results.
@@ -23,7 +24,7 @@ OTHER_PACKAGES="clang libclang-rt-dev clang-format clang-tidy git llvm shellchec
 
 run=short
 case ${1:-} in
-status | blame-machine) exec python3 tests/gate.py "$@" ;;
+status | fixed | blame-machine) exec python3 tests/gate.py "$@" ;;
 gate | explore)
     run=gate
     export REMORA_WERROR=ON # as in continuous integration, whose build the gate shares
@@ -41,6 +42,7 @@ if [ $run = short ]; then
         *" $part "*) ;;
         *)
             echo "$0: there is no part \"$part\"; choose from: $SHORT_PARTS" >&2
+            sed -n 's/^#   sh /  sh /p' tests/run.sh >&2
             exit 2
             ;;
         esac

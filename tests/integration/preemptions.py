@@ -326,8 +326,8 @@ class Lane:
 
 def run_trial(model_type: Callable[[], Model], disks: list[str | None], faults: list[str], pace: Pace) -> dict[str, int]:
     """Runs all faults in each mode on each disk, in a random order, and returns the sums of what happened. None is the default disk."""
-    seed = int(os.environ.get("REMORA_TEST_SEED", os.environ.get("REMORA_SEED", "1")))
-    print(f"REMORA_TEST_SEED={seed}", flush=True)
+    seed = int(os.environ.get("REMORA_SEED", "1"))
+    print(f"REMORA_SEED={seed}", flush=True)
     multiprocessing.set_forkserver_preload([model_type.__module__])
 
     with remora.Cluster(1) as cluster:

@@ -34,7 +34,7 @@ def rounds(pause_s=0.005):
 
 def random_io():
     """The operations of fsx, on a named and on an unlinked file."""
-    files = [File(name, random.Random()) for name in ("named", "unlinked")]
+    files = [File(name, random.Random(f"{os.environ.get('REMORA_SEED')} {name}")) for name in ("named", "unlinked")]
     files[1].path = f"/proc/self/fd/{os.dup(files[1].fd)}"
     os.unlink("unlinked")
     for i in rounds():

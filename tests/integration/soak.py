@@ -14,6 +14,7 @@ import time
 import metrics
 import remora
 
+SEED = int(os.environ.get("REMORA_SEED", "1"))
 PATIENCE_S = 120 * remora.SLOW  # without any progress, whatever is killed meanwhile
 COMMIT_EVERY_S = 1  # of each writer, on average: a moderate load, which leaves the machine to others
 READ_EVERY_S = 2
@@ -68,7 +69,7 @@ class Writer:
         self.name = name
         self.volume = volume
         self.node = node
-        self.rng = random.Random(name)
+        self.rng = random.Random(f"{SEED} {name}")
         self.api = self.view = None
         self.tree = {}  # path → bytes, as its view must show them
         self.states = {0: {}}  # number → tree
@@ -250,7 +251,7 @@ class Reader:
     seen whole."""
 
     def __init__(self, name, nodes, writers, directory):
-        self.rng = random.Random(name)
+        self.rng = random.Random(f"{SEED} {name}")
         self.nodes = nodes
         self.writers = writers
         self.target = os.path.join(directory, name)

@@ -17,7 +17,7 @@ project(planted NONE)
 enable_testing()
 foreach(name first second)
   add_test(NAME ${name} COMMAND sh ${PROJECT_SOURCE_DIR}/test.sh ${name})
-  set_tests_properties(${name} PROPERTIES LABELS "gate;profiles")
+  set_tests_properties(${name} PROPERTIES LABELS "gate;profiles" SKIP_RETURN_CODE 77)
 endforeach()
 """
 NOTE = 'echo "$1 $REMORA_SEED ${REMORA_S3_PROFILE:-}" >>"$RUNS"\n'
@@ -82,25 +82,63 @@ class Gate(unittest.TestCase):
         self.assertIn("the planted fault", pathlib.Path(log).read_text())
 
         self.commit({"test.sh": NOTE})
+        self.gate("fixed", "1", "HEAD", code=0)
         self.gate("gate", "slow", code=0)
-        self.assertRegex(self.gate("status", code=0), "slow +passed")
+        self.assertRegex(self.gate("status", code=0), "(?s)slow +passed.*failure 3: first.*fixed by")
 
         self.git("checkout", "-q", "HEAD~")
-        self.assertIn("failure 1", self.gate("status", code=0))
+        self.assertIn("open. To repeat it", self.gate("status", code=0))
 
-    def test_a_lucky_pass_on_the_same_code_needs_a_reason(self):
+    def test_a_lucky_pass_needs_a_reason_also_after_an_unrelated_commit(self):
         self.commit({"test.sh": NOTE + BY_CHANCE})
         self.gate("gate", "slow", code=0)
         self.gate("gate", "slow", code=1, UNLUCKY="1")
         self.gate("gate", "slow", code=1)
-        self.commit({"README.md": "a note"})
-        self.gate("gate", "slow", code=1)
+        self.gate("fixed", "1", "HEAD", code=2)
+        self.commit({"unrelated.c": ""})
+        self.assertIn("nobody has explained", self.gate("gate", "slow", code=1))
 
+        self.gate("fixed", "1", "HEAD~2", code=2)
         self.gate("blame-machine", "1", code=2)
         self.gate("blame-machine", "1", "the disk was full", code=0)
         self.assertRegex(self.gate("status", code=0), "slow +due")
         self.gate("gate", "slow", code=0)
         self.assertRegex(self.gate("status", code=0), "(?s)slow +passed.*blamed on the machine: the disk was full")
+        self.commit({})
+        self.assertIn("the disk was full", self.gate("status", code=0))
+
+    def test_a_commit_of_the_manual_can_be_a_fix(self):
+        self.commit({"test.sh": f"! grep broken {self.root}/README.md\n", "README.md": "broken"})
+        self.gate("gate", "slow", code=1)
+        self.commit({"README.md": "repaired"})
+        self.gate("fixed", "1", "HEAD", code=0)
+        self.gate("gate", "slow", code=0)
+
+    def test_a_branch_without_the_fault_closes_no_failure_of_its_merge(self):
+        self.commit({"test.sh": NOTE})
+        self.git("branch", "other")
+        self.commit({"test.sh": NOTE + BY_CHANCE})
+        self.gate("gate", "slow", code=1, UNLUCKY="1")
+
+        self.git("checkout", "-q", "other")
+        self.commit({"unrelated.c": ""})
+        self.gate("fixed", "1", "HEAD", code=0)
+        self.gate("gate", "slow", code=0)
+        self.git("merge", "-q", "--no-edit", "-")
+        self.gate("gate", "slow", code=1)
+
+    def test_a_skip_closes_no_failure(self):
+        self.commit({"test.sh": NOTE + BY_CHANCE})
+        self.gate("gate", "slow", code=1, UNLUCKY="1")
+        self.commit({"test.sh": "[ $1 = second ] || exit 77\n"})
+        self.gate("fixed", "1", "HEAD", code=0)
+        self.assertIn("was skipped", self.gate("gate", "slow", code=1))
+
+    def test_a_mistake_in_the_fixed_cases_is_refused(self):
+        for line in "slwo 7000", "slow", "slow first":
+            self.commit({"test.sh": NOTE, "tests/cases.txt": f"slow 1000  # a comment\n{line}\n"})
+            self.gate("gate", "slow", code=2)
+            self.assertEqual(self.ran(), [])
 
     def test_a_failure_does_not_hide_the_tests_after_it(self):
         self.commit({"test.sh": NOTE + "exit 1\n"})
@@ -110,7 +148,8 @@ class Gate(unittest.TestCase):
     def test_a_fresh_seed_that_fails_becomes_a_fixed_case(self):
         self.commit({"test.sh": NOTE + ONE_SEED_IN_TWENTY})
         self.gate("explore", "slow", code=0, REMORA_SEED="6000")
-        self.gate("explore", "slow", code=1, REMORA_SEED="7000")
+        for _ in range(2):
+            self.gate("explore", "slow", code=1, REMORA_SEED="7000")
         self.assertEqual((self.root / "tests/cases.txt").read_text(), "slow 7000 first\n")
 
         # Another machine has no records.
@@ -125,7 +164,7 @@ class Gate(unittest.TestCase):
         self.gate("gate", "slow", code=1)
 
         self.git("checkout", "-q", "-")
-        self.assertIn("failure 1", self.gate("status", code=0))
+        self.assertIn("open. To repeat it", self.gate("status", code=0))
 
     def test_a_failure_outlives_the_name_of_its_test(self):
         self.commit({"test.sh": NOTE + ONE_SEED_IN_TWENTY})
@@ -135,6 +174,8 @@ class Gate(unittest.TestCase):
         self.assertIn("renamed, with seed 7000", self.gate("gate", "slow", code=1))
 
         self.commit({"test.sh": NOTE})
+        for number in "1", "2":
+            self.gate("fixed", number, "HEAD", code=0)
         self.gate("gate", "slow", code=0)
 
     def test_a_stray_file_hides_no_failure(self):
@@ -154,6 +195,7 @@ class Gate(unittest.TestCase):
 
     def test_a_changed_tree_passes_no_part(self):
         (self.root / "test.sh").write_text(NOTE)
+        self.gate("gate", code=2)
         self.gate("gate", "slow", code=0)
         self.commit({})
         self.assertRegex(self.gate("status", code=0), "slow +due")

@@ -15,7 +15,7 @@ import remora
 RANKS, STEPS = remora.scale((4, 9), (8, 200))  # The first three ranks run on the voters.
 KEEP = 3
 ATTEMPTS_MAX = 10  # of one step; only the first has a kill
-SEED = int(os.environ.get("REMORA_TEST_SEED", "1"))
+SEED = int(os.environ.get("REMORA_SEED", "1"))
 # What a call may answer while a node is down, or while an earlier attempt is being decided.
 TRANSIENT = {"UNAVAILABLE", "INDETERMINATE", "BUSY", "STALE"}
 

@@ -37,7 +37,7 @@ class Hand:
     it was replaced. A founder and the cache are spared: they have the mounts, and show what grows. Of the others, each is for a while."""
 
     def __init__(self, cluster, writers):
-        self.rng = random.Random(1)
+        self.rng = random.Random(soak.SEED)
         self.nodes = cluster.nodes
         self.mortal = cluster.nodes[1:4]
         self.writers = writers

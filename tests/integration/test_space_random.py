@@ -1,7 +1,7 @@
 """Random reads, writes, commits, open files, descriptors and pins on a cache with a small disk, which another program fills and frees.
 
 A model knows the bytes of every file, and how much of the disk cannot be evicted. An operation is run only if the model has space for it,
-so every error is wrong. REMORA_TEST_SEED repeats the operations of a run, though not the timing of its background reader."""
+so every error is wrong. REMORA_SEED repeats the operations of a run, though not the timing of its background reader."""
 # Labels: differential
 import contextlib
 import os
@@ -177,8 +177,8 @@ class Mix:
 @needs_disks
 class RandomMixes(SpaceTest):
     def run_mix(self, cache_size, seed=None):
-        seed = seed or int(os.environ.get("REMORA_TEST_SEED", remora.scale(1, random.randrange(1 << 32))))
-        print(f"REMORA_TEST_SEED={seed}")
+        seed = seed or int(os.environ.get("REMORA_SEED", remora.scale(1, random.randrange(1 << 32))))
+        print(f"REMORA_SEED={seed}")
         self.start({f"f{i}": size for i, size in enumerate(SIZES)}, "--cache-size", str(cache_size), disk_mib=DISK_MIB)
         self.voter.cli("cp", "-r", "v", "/t", "/w")
         with contextlib.ExitStack() as stack:

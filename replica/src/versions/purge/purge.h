@@ -95,6 +95,9 @@ struct replica_purge_pass {
 };
 /* Whether the entry has the data of the newest purges. */
 bool purge_pass_has_data(const struct replica_purge_pass *pass, const struct replica_entry *entry);
+/* Whether the entry is a tag's file at a path of the newest purges, and cannot be a later file. Errors: CORRUPT, IO, NOMEM. */
+int purge_pass_check_late_tag(const struct replica_purge_pass *pass, const struct replica_target_name *name,
+                              const struct replica_entry *entry, bool *ret_is);
 /* The entry is being erased. Its content goes too, even if the purge's writer did not know it. Errors: NOMEM. */
 int purge_pass_note_entry(struct replica_purge_pass *pass, const struct replica_entry *entry,
                           struct replica_kv_batch *log);

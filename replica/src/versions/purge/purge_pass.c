@@ -114,6 +114,32 @@ bool replica_purge_pass_has_path(const struct replica_purge_pass *pass, struct r
     return is_unsettled(pass, &newest);
 }
 
+/* A tag that was built before a purge can be stamped after it. If its file has expired meanwhile, no record has the digest of that
+ * data, so only the path can identify the copy. */
+int purge_pass_check_late_tag(const struct replica_purge_pass *pass, const struct replica_target_name *name,
+                              const struct replica_entry *entry, bool *ret_is)
+{
+    struct replica_target_name shown = {.target = REPLICA_TARGET_PATH};
+    char text[REPLICA_PATH_MAX + 1];
+
+    *ret_is = false;
+    if (name->target != REPLICA_TARGET_PATH || entry->kind != REPLICA_KIND_FILE ||
+        !replica_tag_is_target(name))
+        return 0;
+
+    const struct purge_digest digest = purge_digest_match_name(&pass->digests, name);
+    if (!is_unsettled(pass, &digest) || !replica_tag_store_shown_path(name->path, text, &shown.path))
+        return 0;
+
+    /* If the path has been written since the purge, or its removal is forgotten, the tag may have a new file. */
+    struct replica_version newest = {0};
+    const int rv = replica_map_get(&pass->volume->map, &shown, MAP_NOW, &newest);
+    *ret_is = rv == 0 && newest.stamp.hlc <= digest.hlc;
+
+    replica_version_close(&newest);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 void replica_purge_pass_note_copy(struct replica_purge_pass *pass, const struct replica_content_id *content)
 {
     pass->next.copies_n++;

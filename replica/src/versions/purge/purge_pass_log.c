@@ -15,6 +15,21 @@ static void end_ops(struct purge_ops *ops)
     ops->offset = 0;
 }
 
+/* Returns OPS_PURGED or 0. Errors: CORRUPT, IO, NOMEM. */
+static int examine_op(const struct replica_purge_pass *pass, const struct replica_op *op, uint64_t hlc)
+{
+    const struct replica_target_name name = {op->target, op->path, op->object};
+    bool is_late_tag;
+
+    if (!pass->is_among_late)
+        return purge_digest_matches(&pass->digests, &name, &op->entry, hlc) ? OPS_PURGED : 0;
+    if (purge_pass_has_data(pass, &op->entry))
+        return OPS_PURGED;
+
+    const int rv = purge_pass_check_late_tag(pass, &name, &op->entry, &is_late_tag);
+    return rv == 0 && is_late_tag ? OPS_PURGED : rv;
+}
+
 /* Returns OPS_PURGED, 0 or AGAIN. Errors: ABSENT (the op list is not here), CORRUPT, IO, NOMEM. */
 static int examine_ops(struct replica_purge_pass *pass, uint64_t hlc)
 {
@@ -29,11 +44,8 @@ static int examine_ops(struct replica_purge_pass *pass, uint64_t hlc)
         rv = replica_delta_ops_some(&ops->delta, pass->volume->contents, &ops->list, &reader.data,
                                     &reader.size);
     for (size_t i = 1; rv == 0 && reader.offset < reader.size && replica_op_read(&reader, &op) == 0; i++) {
-        const struct replica_target_name name = {op.target, op.path, op.object};
-        if (pass->is_among_late ? purge_pass_has_data(pass, &op.entry)
-                                : purge_digest_matches(&pass->digests, &name, &op.entry, hlc))
-            rv = OPS_PURGED;
-        else if (i == PURGE_STEP_RECORDS)
+        rv = examine_op(pass, &op, hlc);
+        if (rv == 0 && i == PURGE_STEP_RECORDS)
             rv = REPLICA_E_AGAIN;
     }
     ops->offset = reader.offset;

@@ -98,6 +98,23 @@ static int note_unrecorded(struct replica_purge_pass *pass, const struct replica
                             (struct purge_digest){.id = data, .seq = volume->purge.state.loaded_seq});
 }
 
+/* Counts a version that stays, if it has purged data. */
+static int count_copy(const struct erasing *erasing, const struct purge_item *item, bool matches)
+{
+    struct replica_purge_pass *pass = erasing->pass;
+    const struct replica_entry *entry = &item->version->entry;
+    bool is_late_tag;
+
+    if (matches || purge_pass_has_data(pass, entry)) {
+        pass->next.copies_n++;
+        return 0;
+    }
+
+    /* With its digest, the repeated scan counts it. */
+    const int rv = purge_pass_check_late_tag(pass, &item->name, entry, &is_late_tag);
+    return rv == 0 && is_late_tag ? note_unrecorded(pass, entry, erasing->log) : rv;
+}
+
 static int erase_version(void *context, const struct purge_item *item)
 {
     const struct erasing *erasing = context;
@@ -106,10 +123,10 @@ static int erase_version(void *context, const struct purge_item *item)
     const bool matches = is_purged(pass, item);
     bool stays = item->number > pass->seq || !matches;
     int rv = stays ? 0 : is_live(pass, item, &stays);
-    if (rv != 0 || stays) {
-        pass->next.copies_n += matches || purge_pass_has_data(pass, entry);
+    if (rv != 0)
         return rv;
-    }
+    if (stays)
+        return count_copy(erasing, item, matches);
 
     /* A power failure could keep the tombstone in the map, and lose the digest in the log. So the erasure is left to the
      * next scan, which follows a sync. */

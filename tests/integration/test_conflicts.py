@@ -61,8 +61,9 @@ class TwoMounts(unittest.TestCase):
         self.b = self.enterContext(mounted(self.second, self.volume, name=f"{self.volume}-b")) + "/d"
 
     def commit(self, *nodes):
-        """As the timer does. Both nodes then have the commit, because a prompt save can win against one that its node lacks."""
+        """As the timer does. Both nodes have all commits before and after, because a prompt save can win against one that its node lacks."""
         for node in nodes:
+            node.cli("ls", self.volume)
             with node.api() as api:
                 api.call("node.commit_now")
             (self.second if node is self.first else self.first).cli("ls", self.volume)

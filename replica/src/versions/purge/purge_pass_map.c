@@ -110,9 +110,13 @@ static int count_copy(const struct erasing *erasing, const struct purge_item *it
         return 0;
     }
 
-    /* With its digest, the repeated scan counts it. */
     const int rv = purge_pass_check_late_tag(pass, &item->name, entry, &is_late_tag);
-    return rv == 0 && is_late_tag ? note_unrecorded(pass, entry, erasing->log) : rv;
+    if (rv != 0 || !is_late_tag)
+        return rv;
+
+    /* With the digest, later passes know this copy even if its path has been written again. */
+    pass->next.copies_n++;
+    return note_unrecorded(pass, entry, erasing->log);
 }
 
 static int erase_version(void *context, const struct purge_item *item)

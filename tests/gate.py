@@ -200,15 +200,16 @@ def try_case(case: Case) -> Case | None:
             assert part.stdout is not None
             for line in part.stdout:
                 copy.write(line)
+                if result := CTEST_RESULT.search(line):
+                    if "***Skipped" in result[2]:
+                        skipped.add(result[1])
+                    elif "***" not in result[2]:
+                        passed.add(result[1])
+                    elif result[1] not in failed.tests:
+                        failed.tests.append(result[1])
+
+                # This comes last, because whoever sees a failure may interrupt the run at once.
                 print(line, end="", flush=True)
-                if not (result := CTEST_RESULT.search(line)):
-                    continue
-                if "***Skipped" in result[2]:
-                    skipped.add(result[1])
-                elif "***" not in result[2]:
-                    passed.add(result[1])
-                elif result[1] not in failed.tests:
-                    failed.tests.append(result[1])
         has_failed = part.returncode != 0
     finally:
         # A signal is no failure, but it does not undo one either.

@@ -186,7 +186,9 @@ class Gate(unittest.TestCase):
 
     def test_a_terminated_run_keeps_its_failures(self):
         self.commit({"test.sh": "[ $1 = second ] || exit 1\nexec sleep 600\n"})
-        with subprocess.Popen([sys.executable, "tests/gate.py", "gate", "slow"], cwd=self.root, env=self.environment, text=True,
+        # Each write of the gate returns late, so the signal arrives before its next statement.
+        lagging = ["strace", "-DD", "-o", os.devnull, "-e", "inject=write:delay_exit=100ms"]
+        with subprocess.Popen([*lagging, sys.executable, "tests/gate.py", "gate", "slow"], cwd=self.root, env=self.environment, text=True,
                               stdout=subprocess.PIPE, stderr=subprocess.STDOUT, start_new_session=True) as gate:
             next(line for line in gate.stdout if "***Failed" in line)
             os.killpg(gate.pid, signal.SIGTERM)

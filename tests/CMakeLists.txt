@@ -236,7 +236,7 @@ add_executable(remora-faulty ../node/src/main_node.c integration/faulty.c)
 target_compile_options(remora-faulty PRIVATE -Wno-missing-prototypes)
 target_link_options(remora-faulty PRIVATE LINKER:--wrap=node_transport_listen LINKER:--wrap=node_bulk_new
                                         LINKER:--wrap=node_bulk_record_write_piece LINKER:--wrap=draft_hashes_note_change
-                                        LINKER:--wrap=node_file_write LINKER:--wrap=node_transport_start
+                                        LINKER:--wrap=node_file_write LINKER:--wrap=node_bulk_receive_called
                                         LINKER:--wrap=node_store_sample LINKER:--wrap=replica_writes_is_due
                                         LINKER:--wrap=api_tree_commit LINKER:--wrap=gossip_purge_poll_barrier)
 target_link_libraries(remora-faulty PRIVATE remora_node remora_client)

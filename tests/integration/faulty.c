@@ -1,8 +1,8 @@
 /* What makes remora-faulty of this program: a node with something wrong about its bulk channel, as the
  * variable REMORA_FAULT says. Linked with --wrap.
  *
- *   none      there is none, and connections are one-way, as with nodes of the first version
- *   closed    its port is announced, and refuses everybody; connections are one-way, so no call gets around that
+ *   none      there is none
+ *   closed    its port is announced, and refuses everybody; the node ignores calls, so none gets around that
  *   corrupt   one piece in four is changed on its way out
  *
  * Other values force a race:
@@ -35,10 +35,10 @@ int __real_node_transport_listen(const struct node_transport_options *options,
                                  struct node_transport **ret_transport, char **ret_message);
 int __wrap_node_transport_listen(const struct node_transport_options *options,
                                  struct node_transport **ret_transport, char **ret_message);
-int __real_node_transport_start(struct node_transport *transport, const struct node_transport_self *self,
-                                char **ret_message);
-int __wrap_node_transport_start(struct node_transport *transport, const struct node_transport_self *self,
-                                char **ret_message);
+void __real_node_bulk_receive_called(struct node_bulk *bulk, const struct node_access *caller,
+                                     const uint8_t *ticket);
+void __wrap_node_bulk_receive_called(struct node_bulk *bulk, const struct node_access *caller,
+                                     const uint8_t *ticket);
 int __real_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk);
 int __wrap_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk);
 int __real_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
@@ -63,13 +63,11 @@ int __wrap_node_transport_listen(const struct node_transport_options *options,
     return __real_node_transport_listen(&without, ret_transport, ret_message);
 }
 
-int __wrap_node_transport_start(struct node_transport *transport, const struct node_transport_self *self,
-                                char **ret_message)
+void __wrap_node_bulk_receive_called(struct node_bulk *bulk, const struct node_access *caller,
+                                     const uint8_t *ticket)
 {
-    struct node_transport_self one_way = *self;
-    if (is("none") || is("closed"))
-        one_way.hello.features &= ~NODE_FEATURE_TWO_WAY;
-    return __real_node_transport_start(transport, &one_way, ret_message);
+    if (!is("closed"))
+        __real_node_bulk_receive_called(bulk, caller, ticket);
 }
 
 int __wrap_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk)

@@ -134,7 +134,6 @@ static inline void prepare(struct end *end, const char *key)
     end->self.hello.protocol_min = NODE_PROTOCOL_MIN;
     end->self.hello.protocol_max = NODE_PROTOCOL_MAX;
     end->self.hello.generation = 1;
-    end->self.hello.features = NODE_FEATURE_TWO_WAY;
     become_somebody(end);
     end->options.handler.context = end;
     end->options.handler.on_message = on_message;

@@ -13,7 +13,7 @@
  *    ── piece, piece, … ─────────────────────▶  only single pieces come between the chunks of a run
  *    ◀────────────── head of one that was wrong
  *
- * A sender that cannot dial a two-way receiver *calls* it: it issues a ticket itself, and sends that in a CALL.
+ * A sender that cannot dial a receiver *calls* it: it issues a ticket itself, and sends that in a CALL.
  * The receiver then is the opener, and the pieces follow the listener's seal.
  *
  * Nothing depends on it: where the port is closed, where the other end has none, and while a connection is

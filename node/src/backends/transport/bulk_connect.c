@@ -281,7 +281,7 @@ static int open_for_sending(struct opening *opening, bool dials)
     if (code != 0)
         return code;
 
-    opening->call_ms = opening->access.is_two_way ? node_now_ms() + CALL_MS : NEVER;
+    opening->call_ms = node_now_ms() + CALL_MS;
     code = begin_dial(opening);
     return code == 0 ? finish_opening(opening) : code;
 }
@@ -297,7 +297,7 @@ int node_bulk_connect(struct node_bulk_stream *stream)
     memcpy(opening.endpoint, peer->endpoint, sizeof opening.endpoint);
     opening.access = peer->access;
     memcpy(stream->key, peer->access.key, sizeof stream->key);
-    const bool dials = !peer->access.is_two_way || (peer->access.host[0] != '\0' && !peer->prefers_call);
+    const bool dials = peer->access.host[0] != '\0' && !peer->prefers_call;
     pthread_mutex_unlock(&bulk->lock);
 
     const int code = open_for_sending(&opening, dials);

@@ -386,8 +386,6 @@ static void start_stream(struct node_bulk *bulk, struct node_bulk_peer *peer)
 void node_bulk_send_prepare(struct node_bulk *bulk, const struct node_access *access, const char *endpoint,
                             const uint8_t ticket[NODE_BULK_TICKET_SIZE])
 {
-    assert(access->is_two_way);
-
     pthread_mutex_lock(&bulk->lock);
     const bool has_room = bulk->outbound_n < bulk->shared_max / 2;
     struct node_bulk_peer *peer = has_room ? node_bulk_peer_obtain(bulk, access, endpoint) : NULL;

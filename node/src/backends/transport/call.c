@@ -60,8 +60,7 @@ void node_transport_expect_pieces(struct node_transport *transport, const struct
 
     if (transport == NULL || transport->bulk == NULL)
         return;
-    if (node_link_table_access(&transport->channels[NODE_CHANNEL_CONTROL], from, endpoint, &access) != 0 ||
-        !access.is_two_way)
+    if (node_link_table_access(&transport->channels[NODE_CHANNEL_CONTROL], from, endpoint, &access) != 0)
         return;
 
     node_bulk_ticket_issue(transport->bulk, access.key, body + 1);
@@ -72,15 +71,8 @@ void node_transport_send_padding(struct node_transport *transport, const struct 
                                  const char *endpoint)
 {
     static const uint8_t body[PADDING_SIZE] = {CALL_PADDING};
-    struct node_access access;
 
-    if (transport == NULL)
-        return;
-
-    /* An MTU hole breaks connections, so a message that waits for the next one needs its padding too. */
-    const int code =
-        node_link_table_access(&transport->channels[NODE_CHANNEL_CONTROL], to, endpoint, &access);
-    if (code != 0 || access.is_two_way)
+    if (transport != NULL)
         send_call(transport, to, endpoint, body, sizeof body);
 }
 
@@ -95,7 +87,7 @@ void node_call_answer(struct node_channel_actor *control, const struct replica_i
 
     if (body[0] == CALL_PADDING)
         return;
-    if (node_link_table_find_store(control, from, endpoint, &caller) != 0 || !caller.is_two_way)
+    if (node_link_table_find_store(control, from, endpoint, &caller) != 0)
         return;
 
     const bool can_dial = caller.host[0] != '\0';

@@ -139,11 +139,10 @@ void node_link_give_up(struct node_channel_actor *channel, struct node_link *lin
     report_failure(channel, link);
 }
 
-/* A two-way peer may have no other way to reach this node, so its control link does not wait for a
- * message. */
+/* The peer may have no other way to reach this node, so a control link does not wait for a message. */
 static void reconnect(struct node_channel_actor *channel, struct node_link *link)
 {
-    if (is_control(channel) && link->connection.peer.is_two_way)
+    if (is_control(channel) && link->connection.is_proven)
         set_wanted(channel, link, true);
 
     node_link_disconnect(channel, link);
@@ -292,7 +291,7 @@ static bool serve_round(struct node_channel_actor *channel, struct node_link *li
     /* A peer that calls although the link is connected has lost its route. */
     if (link->state == NODE_LINK_READY && is_wanted) {
         set_wanted(channel, link, false);
-        link->connection.is_route_due = link->connection.peer.is_two_way;
+        link->connection.is_route_due = true;
     }
 
     if (link->state == NODE_LINK_CLOSED && has_work && !is_passive)

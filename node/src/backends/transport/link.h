@@ -91,6 +91,7 @@ struct node_link {
 
     /* The actor's, on the data channel. */
     struct node_access control; /* What the control channel last knew about the peer; zero: nothing. */
+    bool can_call;              /* The control channel has a connection with the peer now. */
     uint64_t called_ms;         /* when the peer was last asked to dial */
 };
 
@@ -149,7 +150,7 @@ struct node_route *node_link_send_choose_route(struct node_channel_actor *channe
 bool node_link_send_on_route(struct node_channel_actor *channel, struct node_link *link);
 /* Sends a bounded number of messages over the link's own connection. */
 void node_link_send_on_connection(struct node_channel_actor *channel, struct node_link *link);
-/* Sends a ROUTE frame to a two-way peer, and a PING to any other. False: the socket takes no more. */
+/* Sends a ROUTE frame. False: the socket takes no more. */
 bool node_link_send_heartbeat(struct node_channel_actor *channel, struct node_link *link);
 /* Drops the messages that were queued before that time. */
 void node_link_send_drop(struct node_channel_actor *channel, struct node_link *link, uint64_t before_ms);

@@ -23,10 +23,10 @@ void node_link_data_follow_control(struct node_channel_actor *channel, struct no
     struct node_access access;
     assert(channel->which == NODE_CHANNEL_DATA);
 
-    if (node_link_table_access(control, &link->to, link->endpoint, &access) != 0) {
+    link->can_call = node_link_table_access(control, &link->to, link->endpoint, &access) == 0;
+    if (!link->can_call) {
         link->control.host[0] = '\0';
         link->control.has_token = false;
-        link->control.is_two_way = false;
         return;
     }
 
@@ -62,7 +62,7 @@ void node_link_data_call(struct node_channel_actor *channel, struct node_link *l
     const uint64_t now_ms = node_now_ms();
     assert(channel->which == NODE_CHANNEL_DATA);
 
-    if (link->queue.n == 0 || !link->control.is_two_way || now_ms < link->called_ms + CALL_MS)
+    if (link->queue.n == 0 || !link->can_call || now_ms < link->called_ms + CALL_MS)
         return;
     if (link->connection.is_proven || node_link_send_choose_route(channel, link) != NULL)
         return;

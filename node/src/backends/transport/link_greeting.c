@@ -85,7 +85,7 @@ static uint16_t data_port_of(const struct node_link *link, const struct node_hel
     return (uint16_t)(endpoint.port + 1);
 }
 
-/* A two-way peer gets a session, as if it had dialled. So one table decides who may speak, whichever node has
+/* The peer gets a session, as if it had dialled. So one table decides who may speak, whichever node has
  * opened the connection. Errors: DENIED, NOMEM, VERSION. */
 static int accept_answer(struct node_channel_actor *channel, struct node_link *link, struct answer *answer)
 {
@@ -107,7 +107,6 @@ static int accept_answer(struct node_channel_actor *channel, struct node_link *l
     *peer = (struct node_access){
         .store = hello->store,
         .generation = hello->generation,
-        .is_two_way = transport->is_two_way && (hello->features & NODE_FEATURE_TWO_WAY) != 0,
         .round_trip_us = answer->round_trip_us,
         .data_port = data_port_of(link, hello),
         .bulk_port = hello->bulk_port,
@@ -117,8 +116,6 @@ static int accept_answer(struct node_channel_actor *channel, struct node_link *l
     memcpy(peer->host, connection->host, sizeof peer->host);
     memcpy(peer->token, answer->token, sizeof peer->token);
     connection->expires_ms = hello->expires_ms;
-    if (!peer->is_two_way)
-        return 0;
 
     const int code = node_routes_make_tag(channel, peer->key, peer->token, connection->tag);
     if (code != 0)
@@ -143,7 +140,7 @@ void node_link_greeting_finish(struct node_channel_actor *channel, struct node_l
     connection->peer.since_ms = link->lost_ms;
     connection->is_hello_due = false;
     connection->hellos_n = 0;
-    connection->is_route_due = connection->peer.is_two_way;
+    connection->is_route_due = true;
     connection->awaits_pong = false;
     connection->heartbeat_ms = link->progress_ms;
 

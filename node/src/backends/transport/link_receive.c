@@ -1,4 +1,4 @@
-/* What the listener sends to a link: the frames of the handshake, replies, and a two-way peer's messages. */
+/* What the listener sends to a link: the frames of the handshake, replies, and the peer's messages. */
 #include "backends/transport/link.h"
 
 #include "backends/transport/bulk.h"
@@ -53,7 +53,7 @@ static void on_ticket(struct node_channel_actor *channel, const struct node_link
 
 static bool is_from_peer(const struct node_connection *connection, const struct frame *frame)
 {
-    if (!connection->is_proven || !connection->peer.is_two_way)
+    if (!connection->is_proven)
         return false;
     if (frame->n != PARTS_MAX || frame->header_n != NODE_FRAME_MESSAGE_SIZE)
         return false;

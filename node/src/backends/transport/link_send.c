@@ -147,11 +147,10 @@ bool node_link_send_on_route(struct node_channel_actor *channel, struct node_lin
 bool node_link_send_heartbeat(struct node_channel_actor *channel, struct node_link *link)
 {
     const struct node_access *peer = &link->connection.peer;
-    uint8_t frame[NODE_FRAME_ROUTE_SIZE + GOSSIP_ENDPOINT_MAX] = {NODE_FRAME_PING};
-    size_t n = 1;
+    uint8_t frame[NODE_FRAME_ROUTE_SIZE + GOSSIP_ENDPOINT_MAX];
     assert(link->state == NODE_LINK_READY);
 
-    if (peer->is_two_way)
-        n = node_route_frame_write(&channel->transport->hello, channel->plain ? peer->token : NULL, frame);
+    const size_t n =
+        node_route_frame_write(&channel->transport->hello, channel->plain ? peer->token : NULL, frame);
     return zmq_send(zsock_resolve(link->connection.socket), frame, n, ZMQ_DONTWAIT) >= 0;
 }

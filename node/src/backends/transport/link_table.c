@@ -249,7 +249,6 @@ static int read_access(const struct node_channel_actor *control, const struct no
 
     *ret_access = (struct node_access){.store = route->store,
                                        .generation = route->generation,
-                                       .is_two_way = true,
                                        .round_trip_us = route->round_trip_us,
                                        .since_ms = route->added_ms};
     memcpy(ret_access->key, route->key, sizeof ret_access->key);

@@ -323,20 +323,11 @@ static void on_ask_ticket(struct node_channel_actor *channel, struct inbound *in
     reply(channel, inbound, header, sizeof header, NULL);
 }
 
-static void on_ping(struct node_channel_actor *channel, struct inbound *inbound)
-{
-    struct gossip_principal from;
-    if (find_sender(channel, inbound, &from) == 0)
-        reply_kind(channel, inbound, NODE_FRAME_PONG);
-    else
-        node_transport_count_dropped(channel->transport);
-}
-
 /* Errors: MALFORMED. */
 static int read_route(const struct node_channel_actor *channel, struct inbound *inbound,
                       struct node_route *ret_offer)
 {
-    if (!channel->transport->is_two_way || !has_generated_id(inbound) || inbound->n != 2)
+    if (!has_generated_id(inbound) || inbound->n != 2)
         return REPLICA_E_MALFORMED;
 
     const int code = node_route_frame_read(inbound->header, inbound->header_n, ret_offer);
@@ -411,8 +402,6 @@ static void on_inbound(struct node_channel_actor *channel, struct inbound *inbou
         on_message(channel, inbound);
     else if (inbound->header[0] == NODE_FRAME_ASK_TICKET && channel->which == NODE_CHANNEL_CONTROL)
         on_ask_ticket(channel, inbound);
-    else if (inbound->header[0] == NODE_FRAME_PING && channel->which == NODE_CHANNEL_CONTROL)
-        on_ping(channel, inbound);
     else
         node_transport_count_dropped(channel->transport);
 }

@@ -4,8 +4,8 @@
 
 #include "backends/transport/transport.h"
 
-/* Queues a packet's worth of bytes that the peer ignores, and behind which the next message waits. A peer of
- * release 0.4 gets none while it is connected. Any thread; transport may be NULL. */
+/* Queues a packet's worth of bytes that the peer ignores, and behind which the next message waits. Any thread;
+ * transport may be NULL. */
 void node_transport_send_padding(struct node_transport *transport, const struct replica_id *to,
                                  const char *endpoint);
 

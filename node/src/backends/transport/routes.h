@@ -1,6 +1,6 @@
 /* routes: accepted connections over which the listener may send.
  *
- * A two-way link offers its connection with a ROUTE frame once the listener has proved to be the store that
+ * A link offers its connection with a ROUTE frame once the listener has proved to be the store that
  * it wanted. So a node that was dialled by mistake, at an address that two sites use, gets no route.
  *
  * CURVE authenticates a listener only by the gate's key, which every member has, and libzmq may reconnect a

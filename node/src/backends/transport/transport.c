@@ -213,10 +213,9 @@ int node_transport_start(struct node_transport *transport, const struct node_tra
     assert(transport->channels[NODE_CHANNEL_CONTROL].actor == NULL); /* once */
     *ret_message = NULL;
     transport->hello = self->hello;
-    transport->is_two_way = (self->hello.features & NODE_FEATURE_TWO_WAY) != 0;
     transport->mapped_bulk_port = self->hello.bulk_port;
     transport->hello.bulk_port = 0;
-    transport->hello.features |= NODE_FEATURE_HEARTBEAT | NODE_FEATURE_RUNS;
+    transport->hello.features |= NODE_FEATURE_TWO_WAY;
     transport->hello.features &= ~NODE_FEATURE_DATA_PLAIN;
     if (transport->channels[NODE_CHANNEL_DATA].plain)
         transport->hello.features |= NODE_FEATURE_DATA_PLAIN;

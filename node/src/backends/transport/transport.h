@@ -6,7 +6,7 @@
  * tied to the sender's authenticated CURVE key. The address at which the control connection works is the one that
  * the other channels dial.
  *
- * Between two-way nodes, one direction is enough: a connection carries messages both ways, and a node that cannot
+ * One direction is enough: a connection carries messages both ways, and a node that cannot
  * dial a data or bulk port asks its peer to dial (call.c).
  *
  * Threads: one actor per channel owns its sockets, so that bulk never delays a probe; callbacks run on those
@@ -45,16 +45,10 @@ enum node_channel { NODE_CHANNEL_CONTROL, NODE_CHANNEL_DATA };
 
 /* Feature bits of hello. Set by the transport: its data channel is without CURVE. */
 #define NODE_FEATURE_DATA_PLAIN (UINT64_C(1) << 0)
-/* Set by the transport: its control listener replies to PING frames. */
-#define NODE_FEATURE_HEARTBEAT (UINT64_C(1) << 1)
-/* Set by the transport: its bulk port understands the continuation bit, and accepts 32 connections per peer. */
-#define NODE_FEATURE_RUNS (UINT64_C(1) << 2)
-/* Set by the node: it enforces and passes on revocations. */
-#define NODE_FEATURE_REVOCATION (UINT64_C(1) << 3)
+/* Bits 1, 2, 3 and 5 have no meaning, but release 0.7 sets them. */
 /* The data directory of the node is encrypted. */
 #define NODE_FEATURE_ENCRYPTED (UINT64_C(1) << 4)
-/* Bit 5 has no meaning, but release 0.7 sets it. */
-/* Set by the node: connections with a peer that has this bit too carry messages in both directions. */
+/* Always set, because release 0.7 uses a connection in both directions only with a peer that has this bit. */
 #define NODE_FEATURE_TWO_WAY (UINT64_C(1) << 6)
 
 /* One piece, or consecutive chunks of one content. */
@@ -231,7 +225,7 @@ struct node_parcel {
  * lent). */
 int node_transport_post(struct node_transport *transport, const struct replica_id *to, const char *endpoint,
                         struct node_parcel *parcel);
-/* Asks a two-way peer to open a bulk connection now, because this node is about to request pieces. That saves round
+/* Asks a peer to open a bulk connection now, because this node is about to request pieces. That saves round
  * trips. The peer may decline, and transport may be NULL. */
 void node_transport_expect_pieces(struct node_transport *transport, const struct replica_id *from,
                                   const char *endpoint);

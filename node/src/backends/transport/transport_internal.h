@@ -45,9 +45,8 @@ enum node_frame_kind {
     NODE_FRAME_REFUSED = 6,    /* listener: second frame: a node_refused_frame */
     NODE_FRAME_ASK_TICKET = 7, /* control link: may I open a bulk connection? */
     NODE_FRAME_TICKET = 8,     /* listener: a ticket (48) for one */
-    NODE_FRAME_PING = 9,       /* control link: a heartbeat */
     NODE_FRAME_PONG = 10,      /* listener: the reply to a heartbeat */
-    NODE_FRAME_ROUTE = 11,     /* two-way link: token (16), generation (8), endpoint; also its heartbeat */
+    NODE_FRAME_ROUTE = 11,     /* link: token (16), generation (8), endpoint; also its heartbeat */
     NODE_FRAME_CALL = 12,      /* control, either end: like MESSAGE; second frame: which channel to dial */
 };
 #define NODE_FRAME_ROUTE_SIZE         (1 + NODE_TOKEN_SIZE + 8) /* without the endpoint */
@@ -135,7 +134,6 @@ struct node_access {
     struct replica_id store;
     uint8_t key[NODE_CURVE_KEY_SIZE];
     uint64_t generation;
-    bool is_two_way; /* It can be asked to dial. */
     uint64_t round_trip_us;
     /* When a control connection was last lost, or the route began. The path may have changed then, so a data
      * connection that is older may lead nowhere. */
@@ -214,7 +212,6 @@ struct node_transport {
     _Atomic size_t gate; /* which was let in last, by whomever: the first to be tried at the next */
     struct node_channel_actor channels[NODE_CHANNELS];
     struct node_bulk *bulk;    /* NULL: none */
-    bool is_two_way;           /* This node's hello has NODE_FEATURE_TWO_WAY. */
     uint16_t mapped_bulk_port; /* What the hello names in place of the bulk listener's port; 0: nothing. */
     struct node_bucket *upload, *download;
 
@@ -243,7 +240,7 @@ void node_transport_set_bulk_port(struct node_transport *transport, uint16_t por
 void node_transport_report_contact(struct node_channel_actor *channel, enum node_contact_kind kind,
                                    const struct replica_id *store, const char *endpoint, const char *host);
 
-/* call.c. Any thread asks a two-way peer to dial this node's data port, or its bulk port with that ticket. */
+/* call.c. Any thread asks a peer to dial this node's data port, or its bulk port with that ticket. */
 void node_call_data(struct node_transport *transport, const struct replica_id *to, const char *endpoint);
 void node_call_bulk(struct node_transport *transport, const struct replica_id *to, const char *endpoint,
                     const uint8_t *ticket);

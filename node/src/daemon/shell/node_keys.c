@@ -96,7 +96,6 @@ int node_keys_speak(struct node *node, char **ret_message)
 {
     struct node_transport_self self = {.hello = {.store = node->store->id,
                                                  .generation = node->store->generation,
-                                                 .features = NODE_FEATURE_REVOCATION | NODE_FEATURE_TWO_WAY,
                                                  .protocol_min = NODE_PROTOCOL_MIN,
                                                  .protocol_max = NODE_PROTOCOL_MAX}};
     assert(node->store != NULL && node->transport != NULL);

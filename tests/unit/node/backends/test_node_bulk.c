@@ -158,6 +158,14 @@ static unsigned count_failures(const struct end *sender)
     return failures;
 }
 
+static void announce_bulk_port(struct end *end, uint16_t port)
+{
+    pthread_mutex_lock(&end->transport->lock);
+    end->transport->hello.bulk_port = port;
+    pthread_mutex_unlock(&end->transport->lock);
+    node_transport_set_cluster(end->transport, &(struct replica_id){{1}}); /* packs its hello anew */
+}
+
 /* The waiting parcel comes back, and no later parcel waits for a retry. */
 static void a_closed_port_gives_parcels_back(void **state)
 {
@@ -168,11 +176,8 @@ static void a_closed_port_gives_parcels_back(void **state)
     int deaf = open_deaf_port(&port);
     (void)state;
     open_pair(&a, &b, false);
-    pthread_mutex_lock(&b.transport->lock);
-    b.transport->hello.features &= ~NODE_FEATURE_TWO_WAY; /* It cannot be called either. */
-    b.transport->hello.bulk_port = port;
-    pthread_mutex_unlock(&b.transport->lock);
-    node_transport_set_cluster(b.transport, &(struct replica_id){{1}}); /* packs its hello anew */
+    announce_bulk_port(&b, port);
+    announce_bulk_port(&a, port); /* So a call leads nowhere either. */
     post_surely(&a, &b, &all, 1, PIECE);
     wait_ended(&all, 1);
     assert_int_equal(atomic_load(&all.back), 1);

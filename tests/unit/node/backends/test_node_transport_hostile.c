@@ -224,23 +224,37 @@ static void plain_and_encrypted_refuse_each_other(void **state)
     close_end(&b);
 }
 
-static void the_expired_are_refused(void **state)
+static void an_expired_dialler_is_refused(void **state)
 {
     struct end a, b;
     (void)state;
-    prepare(&a, key_file("key"));
-    a.self.hello.features = 0; /* Each node dials both channels. */
-    open_end(&a);
+    start(&a, key_file("key"));
     start(&b, credential_file("short", GOSSIP_ROLE_VOTER, NULL, node_wall_ms() + HOUR_MS));
-    they_still_talk(&b, &a); /* not before */
-    they_still_talk(&a, &b);
+    they_still_talk(&b, &a);
+
     ahead_ms = HOUR_MS;
     tell(&b, &a, CONTROL, 2, 100); /* over the link that was accepted */
     wait_log(&b, "expired");
-    wait_logged(&a, "the peer at", 2 /* channels */); /* who listens is judged alike: links to b end */
+
+    assert_int_equal(received(&a, CONTROL), 1);
+    ahead_ms = 0;
+    close_end(&a);
+    close_end(&b);
+}
+
+static void an_expired_listener_is_refused(void **state)
+{
+    struct end a, b;
+    (void)state;
+    start(&a, key_file("key"));
+    start(&b, credential_file("short", GOSSIP_ROLE_VOTER, NULL, node_wall_ms() + HOUR_MS));
+    they_still_talk(&a, &b);
+
+    ahead_ms = HOUR_MS;
+    wait_logged(&a, "the peer at", 2 /* channels */);
     tell(&a, &b, CONTROL, 1, 100);
     wait_log(&a, "refused the peer");
-    assert_int_equal(received(&a, CONTROL), 1);
+
     assert_int_equal(received(&b, CONTROL), 1);
     ahead_ms = 0;
     close_end(&a);
@@ -406,7 +420,8 @@ int main(void)
         cmocka_unit_test(garbage_is_dropped),
         cmocka_unit_test(a_plain_data_port_believes_tokens_only),
         cmocka_unit_test(plain_and_encrypted_refuse_each_other),
-        cmocka_unit_test(the_expired_are_refused),
+        cmocka_unit_test(an_expired_dialler_is_refused),
+        cmocka_unit_test(an_expired_listener_is_refused),
         cmocka_unit_test(the_expired_get_nothing_through_a_two_way_connection),
         cmocka_unit_test(another_key_does_not_connect),
         cmocka_unit_test(another_cluster_is_refused_by_name),

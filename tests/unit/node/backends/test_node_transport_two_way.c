@@ -316,24 +316,6 @@ static void closed_data_and_bulk_ports_are_dialled_from_the_other_side(void **st
     close_end(&closed);
 }
 
-static void a_one_way_peer_is_dialled_as_before(void **state)
-{
-    struct end new, old;
-    (void)state;
-    start_full(&new, false);
-    prepare_full(&old, false);
-    old.self.hello.features = 0;
-    open_end(&old);
-
-    all_channels_reach(&new, &old);
-    all_channels_reach(&old, &new);
-
-    assert_int_equal(logged(&new, "accepted") + logged(&old, "accepted"), 0);
-    assert_int_equal(stats(&new).dropped + stats(&old).dropped, 0);
-    close_end(&new);
-    close_end(&old);
-}
-
 static void another_cluster_ends_both_directions(void **state)
 {
     struct end public, hidden;
@@ -541,7 +523,6 @@ int main(void)
         cmocka_unit_test(a_node_that_must_not_dial_waits_for_its_peer),
         cmocka_unit_test(the_connection_of_a_join_is_used_for_its_store),
         cmocka_unit_test(closed_data_and_bulk_ports_are_dialled_from_the_other_side),
-        cmocka_unit_test(a_one_way_peer_is_dialled_as_before),
         cmocka_unit_test(another_cluster_ends_both_directions),
         cmocka_unit_test(a_revocation_ends_both_directions),
         cmocka_unit_test(data_connections_are_replaced_with_their_control_connection),

@@ -37,6 +37,26 @@ class ClosesUnderRun(UnderRun):
             with self.subTest(is_node_root=is_node_root):
                 self.assertEqual(self.run_program(program, is_node_root), [b"5", b"3"])
 
+    def test_another_open_by_the_same_program_is_no_duplicate(self) -> None:
+        """That open may hold a lock, or be the one that mkstemp has left."""
+        program = """
+            import concurrent.futures, os
+            with open("ours/f", "wb") as file:
+                file.write(bytes(5))
+            pool = concurrent.futures.ThreadPoolExecutor()
+            others = open("ours/f", "ab"), pool.submit(open, "ours/f", "ab").result()
+            with open("ours/f", "wb", buffering=0) as file:
+                file.write(bytes(3))
+                os.close(os.dup(file.fileno()))
+                print(os.path.getsize("theirs/f"))
+            print(os.path.getsize("theirs/f"))
+            open("ours/f", "wb").close()
+            print(os.path.getsize("theirs/f"))"""
+
+        for is_node_root in False, True:
+            with self.subTest(is_node_root=is_node_root):
+                self.assertEqual(self.run_program(program, is_node_root), [b"5", b"3", b"0"])
+
 
 class Restarts(ServiceTest):
     def test_the_next_node_still_recognizes_a_duplicate(self) -> None:

@@ -227,6 +227,36 @@ struct mount_opening mount_handles_opening(struct node_mount *mount, uint64_t id
     return opening;
 }
 
+void mount_handles_note_flush(struct node_mount *mount, uint64_t id)
+{
+    pthread_mutex_lock(&mount->inodes.lock);
+    struct mount_handle *handle = find_handle(mount, id);
+    if (handle != NULL)
+        handle->was_flushed = true;
+    pthread_mutex_unlock(&mount->inodes.lock);
+}
+
+static bool is_sibling(const struct mount_handle *other, const struct mount_handle *writer)
+{
+    return other != writer && other->inode == writer->inode && other->is_writer && !other->was_flushed &&
+           other->opening.access == writer->opening.access;
+}
+
+size_t mount_handles_list_siblings(struct node_mount *mount, uint64_t id, pid_t *ret_threads, size_t max)
+{
+    size_t n = 0;
+
+    pthread_mutex_lock(&mount->inodes.lock);
+    const struct mount_handle *writer = find_handle(mount, id);
+    if (writer != NULL && writer->inode->writers > 1) {
+        REPLICA_TABLE_EACH (const struct mount_handle, other, &mount->handles, slot)
+            if (n < max && is_sibling(other, writer))
+                ret_threads[n++] = other->opening.thread;
+    }
+    pthread_mutex_unlock(&mount->inodes.lock);
+    return n;
+}
+
 static bool is_writer_of(const struct mount_handle *handle, const struct mount_inode *inode, pid_t thread)
 {
     return handle != NULL && handle->inode == inode && handle->is_writer && handle->opening.thread == thread;

@@ -43,8 +43,9 @@ struct mount_handle {
     struct mount_inode
         *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
     bool is_directory, is_writer;
-    bool is_lister; /* listings.h … */
-    uint64_t term;  /* … and mount_cache_term at its open */
+    bool was_flushed; /* This node has seen the close of one of its descriptors, so there may be none left. */
+    bool is_lister;   /* listings.h … */
+    uint64_t term;    /* … and mount_cache_term at its open */
     struct mount_opening opening;
     uint32_t looked_up_s;        /* of the first name of its inode, at the open */
     struct replica_buffer trees; /* the ids of those in which a twin may have been opened (twins.h) */
@@ -73,6 +74,10 @@ uint64_t mount_handles_note_truncation(struct node_mount *mount, const struct mo
 bool mount_handles_has_opener(struct node_mount *mount, pid_t thread);
 /* Lists the known threads that have opened files, each once. Returns their number, or `max` if there may be more. */
 size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max);
+void mount_handles_note_flush(struct node_mount *mount, uint64_t id);
+/* A *sibling* of a writer is another open of its file, with the same access, that still has its first descriptor.
+ * Lists the thread that has opened each of them, and returns their number, up to `max`. */
+size_t mount_handles_list_siblings(struct node_mount *mount, uint64_t id, pid_t *ret_threads, size_t max);
 /* position is taken. */
 void mount_handles_set_position(struct node_mount *mount, struct mount_handle *handle,
                                 struct replica_buffer *position);

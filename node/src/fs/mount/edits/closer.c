@@ -163,6 +163,7 @@ struct closed_file {
     uint64_t number;    /* of its inode */
     const char *suffix; /* a slash and its name; borrowed */
     enum mount_access access;
+    size_t siblings_n; /* opens by the same process, each of which explains one descriptor (handles.h) */
 };
 
 /* Neither call follows the link, so unrelated file systems, which may be slow, are left alone. The link's mode is that of
@@ -234,6 +235,7 @@ static enum mount_copy search_descriptors(pid_t thread, const struct closed_file
         return kill(thread, 0) != 0 && errno == ESRCH ? MOUNT_COPY_NONE : MOUNT_COPY_POSSIBLE;
 
     enum mount_copy best = MOUNT_COPY_NONE;
+    size_t found_n = 0;
     for (int i = 0; i < DESCRIPTORS_MAX && best != MOUNT_COPY_CERTAIN; i++) {
         const struct dirent *entry = readdir(descriptors);
         if (entry == NULL)
@@ -242,7 +244,9 @@ static enum mount_copy search_descriptors(pid_t thread, const struct closed_file
             continue;
 
         const enum mount_copy copy = compare_file(dirfd(descriptors), entry->d_name, file);
-        if (copy > best)
+        if (copy != MOUNT_COPY_NONE)
+            found_n++;
+        if (found_n > file->siblings_n && copy > best)
             best = copy;
     }
 
@@ -250,8 +254,20 @@ static enum mount_copy search_descriptors(pid_t thread, const struct closed_file
     return best;
 }
 
+static size_t count_own_siblings(struct node_mount *mount, uint64_t open, pid_t thread)
+{
+    pid_t openers[OPENERS_MAX];
+    const size_t n = mount_handles_list_siblings(mount, open, openers, OPENERS_MAX);
+
+    size_t own_n = 0;
+    for (size_t i = 0; i < n; i++)
+        if (mount_closer_is_opener(mount, thread, openers[i]))
+            own_n++;
+    return own_n;
+}
+
 enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mount_inode *inode,
-                                       enum mount_access access, pid_t thread)
+                                       uint64_t open, pid_t thread)
 {
     char text[REPLICA_PATH_MAX + 1];
     char whole[REPLICA_PATH_MAX + 2];
@@ -273,6 +289,7 @@ enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mo
     const struct closed_file file = {.device = mount->saved.device,
                                      .number = inode->number,
                                      .suffix = strrchr(whole, '/'),
-                                     .access = access};
+                                     .access = mount_handles_opening(mount, open).access,
+                                     .siblings_n = count_own_siblings(mount, open, thread)};
     return search_descriptors(own_id, &file);
 }

@@ -34,9 +34,9 @@ enum mount_copy {
 };
 
 /* Whether the thread's process still has a descriptor of that open. A shell closes a copy of the descriptor after
- * each redirection, and NumPy after each array. /proc does not tell which open a descriptor belongs to, so any with
- * the same access counts. That is enough to ignore the one that mkstemp(3) has left. */
+ * each redirection, and NumPy after each array. /proc does not tell which open a descriptor belongs to. So there is a
+ * copy if the process has more descriptors with that access than its other opens of the file explain. */
 enum mount_copy mount_closer_find_copy(struct node_mount *mount, const struct mount_inode *inode,
-                                       enum mount_access access, pid_t thread);
+                                       uint64_t open, pid_t thread);
 
 #endif

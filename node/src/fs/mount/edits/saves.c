@@ -511,12 +511,6 @@ static uint64_t count_writers(struct node_mount *mount, const struct mount_inode
     return writers;
 }
 
-static enum mount_copy find_copy(struct node_mount *mount, const struct mount_inode *inode,
-                                 const struct mount_inode_save *save, pid_t thread)
-{
-    return mount_closer_find_copy(mount, inode, mount_handles_opening(mount, save->open).access, thread);
-}
-
 /* An empty file can be a note too, as touch(1) makes it. Its hold may end only after the close has returned. */
 static void pass_by_empty_file(struct node_mount *mount, const struct mount_inode *inode)
 {
@@ -578,7 +572,7 @@ static void note_close(struct node_mount *mount, const struct mount_handle *hand
         if (inode->save.number == save.number)
             replica_save_close(&inode->save.rules);
         pthread_mutex_unlock(&mount->inodes.lock);
-    } else if (find_copy(mount, inode, &save, thread) == MOUNT_COPY_NONE) {
+    } else if (mount_closer_find_copy(mount, inode, save.open, thread) == MOUNT_COPY_NONE) {
         end_judged_save(mount, inode, save.number);
     }
 }
@@ -642,7 +636,7 @@ static enum shared_close judge_shared_close(struct node_mount *mount, const stru
     if (closer.identity == MOUNTD_CLOSER_OTHER)
         return CLOSE_IS_IGNORED;
     if (closer.identity == MOUNTD_CLOSER_UNKNOWN ||
-        find_copy(mount, handle->inode, save, thread) != MOUNT_COPY_CERTAIN)
+        mount_closer_find_copy(mount, handle->inode, save->open, thread) != MOUNT_COPY_CERTAIN)
         return CLOSE_ENDS_SAVE;
 
     /* A shell has redirected an output into a new file. Another rank may open that before its first line. */
@@ -709,7 +703,7 @@ static void search_copies(struct node_mount *mount, const struct mount_writable 
         if (before.rules.state != REPLICA_SAVE_HELD || !before.rules.may_be_closed)
             continue;
 
-        const enum mount_copy copy = find_copy(mount, inode, &before, before.thread);
+        const enum mount_copy copy = mount_closer_find_copy(mount, inode, before.open, before.thread);
 
         /* A write or a truncation meanwhile has answered the question. With a copy, the save goes on. */
         pthread_mutex_lock(&mount->inodes.lock);

@@ -142,7 +142,7 @@ void node_link_give_up(struct node_channel_actor *channel, struct node_link *lin
 /* The peer may have no other way to reach this node, so a control link does not wait for a message. */
 static void reconnect(struct node_channel_actor *channel, struct node_link *link)
 {
-    if (is_control(channel) && link->connection.is_proven)
+    if (is_control(channel) && link->connection.proven_ms != 0)
         set_wanted(channel, link, true);
 
     node_link_disconnect(channel, link);

@@ -45,6 +45,7 @@ class ClosesUnderRun(UnderRun):
                 file.write(bytes(5))
             pool = concurrent.futures.ThreadPoolExecutor()
             others = open("ours/f", "ab"), pool.submit(open, "ours/f", "ab").result()
+            os.system("true")  # The child closes its copies of them.
             with open("ours/f", "wb", buffering=0) as file:
                 file.write(bytes(3))
                 os.close(os.dup(file.fileno()))

@@ -43,7 +43,7 @@ struct mount_handle {
     struct mount_inode
         *inode; /* A file's handle owns one of its opens, and a directory's handle one of its users. */
     bool is_directory, is_writer;
-    bool was_flushed; /* This node has seen the close of one of its descriptors, so there may be none left. */
+    bool was_flushed; /* This node has seen the writer's own process close a descriptor. */
     bool is_lister;   /* listings.h … */
     uint64_t term;    /* … and mount_cache_term at its open */
     struct mount_opening opening;

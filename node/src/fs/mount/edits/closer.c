@@ -158,6 +158,18 @@ bool mount_closer_has_files(struct node_mount *mount, pid_t caller)
 
 /* Copies of a descriptor */
 
+/* A child closes only its own descriptor, and the opener keeps the first one. */
+void mount_closer_note_flush(struct node_mount *mount, uint64_t open, pid_t thread)
+{
+    const struct mount_handle *handle = mount_handles_find(mount, open);
+    if (handle == NULL || !handle->is_writer)
+        return;
+
+    const pid_t opener = handle->opening.thread;
+    if (thread == opener || mount_closer_examine(mount, thread, opener).identity != MOUNTD_CLOSER_OTHER)
+        mount_handles_note_flush(mount, open);
+}
+
 struct closed_file {
     uint64_t device;    /* of its mount; 0: unknown */
     uint64_t number;    /* of its inode */

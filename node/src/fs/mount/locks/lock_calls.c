@@ -3,6 +3,7 @@
  * A shared mount passes its requests on to shared_locks.c, even if it is read-only. */
 #include "fs/mount/calls/opened.h"
 #include "fs/mount/calls/operations.h"
+#include "fs/mount/edits/closer.h"
 #include "fs/mount/edits/saves.h"
 #include "fs/mount/kernel/session.h"
 #include "fs/mount/locks/lock_owner.h"
@@ -211,7 +212,7 @@ void mount_lock_calls_on_flock(fuse_req_t req, fuse_ino_t number, struct fuse_fi
 void mount_lock_calls_on_flush(fuse_req_t req, fuse_ino_t number, struct fuse_file_info *info)
 {
     struct node_mount *mount = fuse_req_userdata(req);
-    mount_handles_note_flush(mount, info->fh);
+    mount_closer_note_flush(mount, info->fh, fuse_req_ctx(req)->pid);
     mount_lock_owner_note_close(&mount->locks, info->lock_owner);
     if (mount->locks.n > 0) {
         const struct mount_lock closed = {.key = mount_lock_key(mount, mount_file_inode(req, number)),

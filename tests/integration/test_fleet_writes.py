@@ -39,15 +39,29 @@ def write_files(cache, mount, first_s, written, stop):
 
 
 def wait_arrived(voter, names):
+    """A slow machine builds up a backlog of minutes, which the caches commit in any order. So a file is only overdue
+    if no other has arrived either."""
     with voter.api() as api:
         view = api.view("v", read_only=True)
 
+        def has_arrived(name):
+            try:
+                return api.read(view, name) == data_of(name)
+            except remora.ApiError:
+                return False
+
         def reload_and_read(name):
             api.reload(view)
-            return api.read(view, name) == data_of(name)
+            return has_arrived(name)
 
-        for name in names:
-            remora.wait_for(f"{name} has not arrived at {voter.name}", functools.partial(reload_and_read, name))
+        while names:
+            # This waits for one file only, because many questions would add to the voter's measured CPU time.
+            with contextlib.suppress(AssertionError):
+                remora.wait_for("", functools.partial(reload_and_read, names[0]))
+
+            missing = [name for name in names if not has_arrived(name)]
+            assert missing != names, f"{missing} have not arrived at {voter.name}"
+            names = missing
 
 
 def count_commits(voter):

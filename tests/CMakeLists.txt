@@ -238,7 +238,8 @@ target_link_options(remora-faulty PRIVATE LINKER:--wrap=node_transport_listen LI
                                         LINKER:--wrap=node_bulk_record_write_piece LINKER:--wrap=draft_hashes_note_change
                                         LINKER:--wrap=node_file_write LINKER:--wrap=node_bulk_receive_called
                                         LINKER:--wrap=node_store_sample LINKER:--wrap=replica_writes_is_due
-                                        LINKER:--wrap=api_tree_commit LINKER:--wrap=gossip_purge_poll_barrier)
+                                        LINKER:--wrap=api_tree_commit LINKER:--wrap=gossip_purge_poll_barrier
+                                        LINKER:--wrap=node_routes_find)
 target_link_libraries(remora-faulty PRIVATE remora_node remora_client)
 
 # A node that dies in the middle of a request, or whose kernel is older than 6.9, for test_mount_resume.py.

@@ -1,7 +1,7 @@
 /* What makes remora-faulty of this program: a node with something wrong about its bulk channel, as the
  * variable REMORA_FAULT says. Linked with --wrap.
  *
- *   none      there is none
+ *   none      there is none, and the node sends only over connections that it has dialled
  *   closed    its port is announced, and refuses everybody; the node ignores calls, so none gets around that
  *   corrupt   one piece in four is changed on its way out
  *
@@ -39,6 +39,10 @@ void __real_node_bulk_receive_called(struct node_bulk *bulk, const struct node_a
                                      const uint8_t *ticket);
 void __wrap_node_bulk_receive_called(struct node_bulk *bulk, const struct node_access *caller,
                                      const uint8_t *ticket);
+struct node_route *__real_node_routes_find(const struct node_routes *routes, const struct replica_id *store,
+                                           const char *endpoint);
+struct node_route *__wrap_node_routes_find(const struct node_routes *routes, const struct replica_id *store,
+                                           const char *endpoint);
 int __real_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk);
 int __wrap_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk);
 int __real_node_bulk_record_write_piece(const struct node_bulk_wire *wire, struct node_bulk_cipher *cipher,
@@ -68,6 +72,12 @@ void __wrap_node_bulk_receive_called(struct node_bulk *bulk, const struct node_a
 {
     if (!is("closed"))
         __real_node_bulk_receive_called(bulk, caller, ticket);
+}
+
+struct node_route *__wrap_node_routes_find(const struct node_routes *routes, const struct replica_id *store,
+                                           const char *endpoint)
+{
+    return is("none") ? NULL : __real_node_routes_find(routes, store, endpoint);
 }
 
 int __wrap_node_bulk_new(struct node_transport *transport, struct node_bulk **ret_bulk)

@@ -113,7 +113,7 @@ def two_hosts():
 
 
 class Unreachable(unittest.TestCase):
-    """A voter that replies only over its own connections, as those of 0.4 do, must be able to dial the node."""
+    """A node that is admitted but gets no reply names its address. These voters reply only over their own connections."""
 
     def test_a_wrong_advertised_address_is_named_also_on_a_former_member(self):
         one_way = remora.Cluster(1)

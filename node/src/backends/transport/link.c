@@ -139,7 +139,8 @@ void node_link_give_up(struct node_channel_actor *channel, struct node_link *lin
     report_failure(channel, link);
 }
 
-/* The peer may have no other way to reach this node, so a control link does not wait for a message. */
+/* The peer may have no other way to reach this node, so a control link does not wait for a message.
+ * is_proven is not enough, because it is false while a reconnected link repeats its hello. */
 static void reconnect(struct node_channel_actor *channel, struct node_link *link)
 {
     if (is_control(channel) && link->connection.proven_ms != 0)

@@ -163,7 +163,7 @@ static void announce_bulk_port(struct end *end, uint16_t port)
     pthread_mutex_lock(&end->transport->lock);
     end->transport->hello.bulk_port = port;
     pthread_mutex_unlock(&end->transport->lock);
-    node_transport_set_cluster(end->transport, &(struct replica_id){{1}}); /* packs its hello anew */
+    node_transport_set_cluster(end->transport, &(struct replica_id){{1}}); /* packs its hello again */
 }
 
 /* The waiting parcel comes back, and no later parcel waits for a retry. */

@@ -74,8 +74,9 @@ uint64_t mount_handles_note_truncation(struct node_mount *mount, const struct mo
 bool mount_handles_has_opener(struct node_mount *mount, pid_t thread);
 /* Lists the known threads that have opened files, each once. Returns their number, or `max` if there may be more. */
 size_t mount_handles_list_openers(struct node_mount *mount, pid_t *ret_threads, size_t max);
+/* Sets was_flushed, which the next node does not inherit. An unknown handle is ignored. */
 void mount_handles_note_flush(struct node_mount *mount, uint64_t id);
-/* A *sibling* of a writer is another open of its file, with the same access, that still has its first descriptor.
+/* A *sibling* of a writer is another open of its file, with the same access, that is not marked as was_flushed.
  * Lists the thread that has opened each of them, and returns their number, up to `max`. */
 size_t mount_handles_list_siblings(struct node_mount *mount, uint64_t id, pid_t *ret_threads, size_t max);
 /* position is taken. */

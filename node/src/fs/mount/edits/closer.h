@@ -33,7 +33,7 @@ enum mount_copy {
     MOUNT_COPY_CERTAIN,
 };
 
-/* For each FLUSH, so that mount_closer_find_copy knows which opens still have their first descriptor. */
+/* For each FLUSH, so that mount_closer_find_copy knows which opens their own process has closed. */
 void mount_closer_note_flush(struct node_mount *mount, uint64_t open, pid_t thread);
 /* Whether the thread's process still has a descriptor of that open. A shell closes a copy of the descriptor after
  * each redirection, and NumPy after each array. /proc does not tell which open a descriptor belongs to. So there is a

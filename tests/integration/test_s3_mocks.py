@@ -189,16 +189,19 @@ class Http(MockTest):
         self.assertIn("the proxy may have refused", errors)
 
     def test_requests_are_cancelled_in_every_stage(self):
-        self.server.respond = lambda request: (503, {"Retry-After": "60"}, b"") if "delayed" in request.target else None
         client, body = self.client({"connections": 3}), source(self.at, bytes(1 << 20))
         client.all([{"op": "head", "key": "waiting", "cancel": True}, {"op": "put", "key": "hashing", "cancel": True, **body}], "cancelled")
+
+        # Requests keep their order only once the client has credentials: one that finds them overtakes those that still wait.
+        client("head", "before")
+        self.server.respond = lambda request: (503, {"Retry-After": "60"}, b"") if "delayed" in request.target else None
         client.submit([{"op": "head", "key": key} for key in ("delayed", "running", "running", "queued")])
-        remora.wait_for("three requests", lambda: len(self.server.requests) == 3)
+        remora.wait_for("three more requests", lambda: len(self.server.requests) == 4)
         client.cancel()
         self.assertEqual([result["cause"] for result in client.results()], ["cancelled"] * 4)
         self.server.respond = succeed
         client("head", "afterwards")
-        self.assertEqual(sorted(request.target[8:] for request in self.server.requests), ["afterwards", "delayed", "running", "running"])
+        self.assertEqual(sorted(request.target[8:] for request in self.server.requests), ["afterwards", "before", "delayed", "running", "running"])
 
 
 class Responses(MockTest):

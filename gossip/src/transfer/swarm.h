@@ -325,7 +325,7 @@ struct swarm_large {
     uint64_t *have, *asked;             /* a bit per chunk */
     uint64_t *pages_have, *pages_asked; /* a bit per page */
     uint32_t scan;                      /* chunks looked up so far when resuming */
-    uint32_t dry_rounds;                /* looks in a row that found nothing to ask */
+    uint32_t dry_rounds;                /* looks that found nothing to ask, since the last request */
     /* Of this zone (swarm_zone.c): the other receivers that bring the content in, as far as they are known; the chunks of
      * each page that this node begins with, if it is one of them; and those that come to this zone before others */
     struct replica_id importers[SWARM_IMPORTERS];
@@ -412,6 +412,9 @@ struct swarm_fetch {
     bool awaits_space; /* It could not begin, because space was still being made. */
     bool is_released;  /* It is not begun because it has no source or is buffered, not for lack of space. */
     bool has_retried;  /* for lack of space, since the last piece that was stored */
+
+    /* A caller has joined, or a piece has arrived, since the holders' refusals were last forgotten. */
+    bool is_search_outdated;
 };
 
 struct swarm_upload {

@@ -290,6 +290,7 @@ void swarm_arrival_of_run(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
         swarm->prefetched_ms = swarm->now_ms;
     fetch->level = 0;
     fetch->has_retried = false;
+    fetch->is_search_outdated = true;
     REPLICA_LIST_EACH (struct swarm_waiter, waiter, &fetch->waiters, in_fetch)
         waiter->received_bytes += run.kind == REPLICA_PIECE_CHUNK ? bytes : 0;
     if (fetch->wants > 0)

@@ -461,6 +461,8 @@ void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_e
     }
     if (event->token == 0)
         fetch->wants++;
+    else if (!made)
+        fetch->is_search_outdated = true;
     start_wanted(swarm, fetch, event, volume, made, update);
 }
 

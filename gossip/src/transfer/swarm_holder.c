@@ -74,10 +74,15 @@ bool swarm_holder_do_live_ones_lack(const struct gossip_swarm *swarm,
     return true;
 }
 
+/* It has sent wrong bytes of several contents. */
+static bool is_distrusted(const struct gossip_swarm *swarm, const struct swarm_peer *peer)
+{
+    return peer->bad >= SWARM_BAD_MAX && swarm->now_ms < peer->bad_until_ms;
+}
+
 bool swarm_holder_usable(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
 {
-    const struct swarm_peer *peer = holder->peer;
-    if (peer->dead || (peer->bad >= SWARM_BAD_MAX && swarm->now_ms < peer->bad_until_ms))
+    if (holder->peer->dead || is_distrusted(swarm, holder->peer))
         return false;
     if (holder->state == SWARM_UNKNOWN)
         return holder->fetch->large == NULL; /* of a large one it must say first what it has */
@@ -443,22 +448,55 @@ static struct swarm_holder *first_choice(struct gossip_swarm *swarm, const struc
     return chosen != NULL ? chosen : draw_holder(swarm, fetch, swarm_holder_usable);
 }
 
+/* Whether it may have the content, although nothing comes from it. */
+static bool is_unreached(const struct gossip_swarm *swarm, const struct swarm_holder *holder)
+{
+    if (holder->state == SWARM_LACKS || holder->state == SWARM_BAD)
+        return false;
+    if (holder->state == SWARM_SILENT || holder->peer->dead)
+        return true;
+
+    /* It is too busy to give a turn, or has not been asked yet because it counted as dead until just now. */
+    return may_have_all(holder) && !is_distrusted(swarm, holder->peer);
+}
+
+/* Whether a caller would fail because of a store that lacked the content earlier, and may have it by now. */
+static bool needs_new_search(const struct swarm_fetch *fetch)
+{
+    int code = 0;
+
+    if (!fetch->is_search_outdated || fetch->waiters.n == 0)
+        return false;
+
+    /* A search would repeat the download, whose attempts have taken seconds already. */
+    if (swarm_import_failure(fetch, &code) != NULL)
+        return false;
+
+    REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
+        if (holder->state == SWARM_LACKS)
+            return true;
+    return false;
+}
+
 /* Nobody can be asked for anything now: a verdict for those who wait, and a search later. */
 static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, struct gossip_update *update)
 {
-    bool silent = false, hopeful = false;
+    bool any_unreached = false, hopeful = false;
     uint32_t patience_ms = 0;
     int code = 0;
     if (swarm_import_resume(swarm, fetch, update))
         return;
+    if (needs_new_search(fetch)) {
+        swarm_holder_search(swarm, fetch, update);
+        return;
+    }
     if (add_former(swarm, fetch)) {
         swarm_holder_begin_asking(swarm, fetch, update);
         return;
     }
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {
-        bool unreached = holder->state == SWARM_SILENT ||
-                         (holder->state != SWARM_LACKS && holder->state != SWARM_BAD && holder->peer->dead);
-        silent = silent || unreached;
+        const bool unreached = is_unreached(swarm, holder);
+        any_unreached = any_unreached || unreached;
         /* It may yet answer, or get what it lacks itself. */
         hopeful = hopeful || (unreached ? swarm_holder_is_alive(swarm, &holder->peer->store)
                                         : holder->state == SWARM_PARTIAL);
@@ -468,10 +506,10 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
         hopeful = false;
     if (hopeful)
         patience_ms = swarm->options.stalled_ms;
-    else if (silent)
+    else if (any_unreached)
         patience_ms = swarm->options.request_ms_min; /* membership may be late to know it */
-    if (!swarm_arrival_fail(swarm, fetch, silent ? REPLICA_E_UNAVAILABLE : REPLICA_E_ABSENT, patience_ms,
-                            update)) {
+    if (!swarm_arrival_fail(swarm, fetch, any_unreached ? REPLICA_E_UNAVAILABLE : REPLICA_E_ABSENT,
+                            patience_ms, update)) {
         if (!hopeful)
             swarm_space_release(swarm, fetch);
         swarm_holder_search_later(swarm, fetch);
@@ -602,6 +640,7 @@ void swarm_holder_search(struct gossip_swarm *swarm, struct swarm_fetch *fetch, 
     if (fetch->large != NULL)
         fetch->large->awaits = false; /* nobody is known who brings it into this zone */
     fetch->searched = fetch->searched_former = false;
+    fetch->is_search_outdated = false;
     swarm_import_reset(fetch);
     swarm_holder_begin_asking(swarm, fetch, update);
 }

@@ -214,6 +214,91 @@ static void absent_is_not_unreachable(void **state)
     }
 }
 
+/* Node 2 searches for the data of a commit of which the other voters have not heard yet. A reader joins at any moment of
+ * that search, and by then they have the data. */
+static void refusal_before_the_read_does_not_mean_absent(void **state)
+{
+    (void)state;
+    for (size_t size = 100; size <= MIB + 100; size += MIB)
+        for (uint64_t joins_ms = 0; joins_ms < 200; joins_ms += SWARM_LATENCY_MS) {
+            struct swarm_net *net = swarm_net_new(3, 3, NULL);
+            const struct replica_content_id id = swarm_net_put(net, 0, 3, size);
+
+            net->nodes[0].denies = true;
+            swarm_net_want(net, 2, &id, NOBODY, 0);
+            swarm_net_run(net, joins_ms);
+
+            net->nodes[0].denies = false;
+            swarm_net_put(net, 1, 3, size);
+            swarm_net_want_range(net, 2, &id, NOBODY, 0, 1, 7);
+            assert_true(swarm_net_run_until_answer(net, 2, 7, MINUTE));
+            assert_int_equal(net->nodes[2].code, 0);
+            swarm_net_destroy(&net);
+        }
+}
+
+/* Node 1 lacks the content when the transfer begins, and is the only source when node 0 stops serving it. */
+static void refusal_before_the_last_piece_does_not_mean_absent(void **state)
+{
+    struct swarm_net *net = swarm_net_new(3, 3, NULL);
+    const struct replica_content_id id = swarm_net_put(net, 0, 3, 40 * MIB);
+    (void)state;
+
+    net->nodes[0].rate = 10000; /* bytes a millisecond */
+    swarm_net_want(net, 2, &id, NOBODY, 7);
+    assert_false(swarm_net_run_until_answer(net, 2, 7, 1000));
+
+    swarm_net_put(net, 1, 3, 40 * MIB);
+    net->nodes[0].denies = true;
+    assert_true(swarm_net_run_until_answer(net, 2, 7, MINUTE));
+    assert_int_equal(net->nodes[2].code, 0);
+    swarm_net_destroy(&net);
+}
+
+/* The only holder has restarted, and is not asked while it counts as dead. Another fetch revives it at any moment. */
+static void unasked_holder_does_not_mean_absent(void **state)
+{
+    (void)state;
+    for (uint64_t revives_ms = 0; revives_ms < 200; revives_ms += SWARM_LATENCY_MS) {
+        struct swarm_net *net = swarm_net_new(2, 2, NULL);
+        const struct replica_content_id before = swarm_net_put(net, 0, 1, 100);
+        const struct replica_content_id after = swarm_net_put(net, 0, 2, 100);
+        const struct replica_content_id id = swarm_net_put(net, 0, 3, MIB + 100);
+
+        swarm_net_want(net, 1, &before, 0, 0);
+        assert_true(swarm_net_run_until_filled(net, 1, &before, MINUTE));
+        swarm_net_member_dead(net, 1, 0);
+
+        swarm_net_want(net, 1, &id, NOBODY, 7);
+        swarm_net_run(net, revives_ms);
+        swarm_net_want(net, 1, &after, 0, 0);
+        assert_true(swarm_net_run_until_answer(net, 1, 7, MINUTE));
+        assert_int_equal(net->nodes[1].code, 0);
+        swarm_net_destroy(&net);
+    }
+}
+
+/* The only holder has so many receivers that some get no turn. They may give up, but the data is not gone. */
+static void busy_holder_does_not_mean_absent(void **state)
+{
+    const size_t nodes_n = 24;
+    struct swarm_net *net = swarm_net_new(nodes_n, 1, NULL);
+    (void)state;
+
+    net->nodes[0].rate = 200; /* bytes a millisecond */
+    for (size_t node = 1; node < nodes_n; node++) {
+        const struct replica_content_id id = swarm_net_put(net, 0, node, 2 * MIB);
+        swarm_net_want(net, node, &id, NOBODY, 7);
+    }
+
+    swarm_net_run(net, 20 * (uint64_t)MINUTE);
+    for (size_t node = 1; node < nodes_n; node++) {
+        assert_int_equal(net->nodes[node].answered, 7);
+        assert_true(net->nodes[node].code == 0 || net->nodes[node].code == REPLICA_E_UNAVAILABLE);
+    }
+    swarm_net_destroy(&net);
+}
+
 /* Node 1 gets a membership that knows nobody else alive. */
 static void know_nobody(struct swarm_net *net)
 {
@@ -277,6 +362,10 @@ int main(void)
         cmocka_unit_test(silent_source_of_many),
         cmocka_unit_test(slow_source_is_relieved),
         cmocka_unit_test(absent_is_not_unreachable),
+        cmocka_unit_test(refusal_before_the_read_does_not_mean_absent),
+        cmocka_unit_test(refusal_before_the_last_piece_does_not_mean_absent),
+        cmocka_unit_test(unasked_holder_does_not_mean_absent),
+        cmocka_unit_test(busy_holder_does_not_mean_absent),
         cmocka_unit_test(unknown_members_are_unavailable_soon),
         cmocka_unit_test(late_piece_revives_nobody),
     };

@@ -576,7 +576,12 @@ class Cluster:
             self.close()
             raise
 
-    def __exit__(self, *_):
+    def __exit__(self, _kind, error, _traceback):
+        """The logs are deleted with the cluster, and a rare failure may not occur again, so a failed test shows their ends."""
+        if isinstance(error, Exception) and not isinstance(error, unittest.SkipTest):
+            for node in self.nodes:
+                with contextlib.suppress(OSError):  # It has never started.
+                    print(f"--- {node.name}\n{node.tail()}", file=sys.stderr)
         self.close()
 
 

@@ -472,8 +472,9 @@ static bool needs_new_search(const struct swarm_fetch *fetch)
     if (swarm_import_failure(fetch, &code) != NULL)
         return false;
 
+    /* A holder that has sent a damaged chunk has not refused, and may send it again until it has found the damage. */
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch)
-        if (holder->state == SWARM_LACKS)
+        if (holder->state == SWARM_LACKS && !holder->rotten)
             return true;
     return false;
 }
@@ -486,12 +487,12 @@ static void exhausted(struct gossip_swarm *swarm, struct swarm_fetch *fetch, str
     int code = 0;
     if (swarm_import_resume(swarm, fetch, update))
         return;
-    if (needs_new_search(fetch)) {
-        swarm_holder_search(swarm, fetch, update);
-        return;
-    }
     if (add_former(swarm, fetch)) {
         swarm_holder_begin_asking(swarm, fetch, update);
+        return;
+    }
+    if (needs_new_search(fetch)) {
+        swarm_holder_search_later(swarm, fetch);
         return;
     }
     REPLICA_LIST_EACH (const struct swarm_holder, holder, &fetch->holders, in_fetch) {

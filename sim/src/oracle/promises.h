@@ -351,6 +351,8 @@ void repeat_postpone_damaged_read(struct world *world, struct postponed_read rea
 bool repeat_rebuild_maps(struct world *world);
 /* Call it when all nodes are at rest, and those maps are rebuilt. */
 void repeat_reads(struct world *world);
+/* Ends the references of open files and outdated views to data that a liar has uploaded. */
+void repeat_release_false_files(struct world *world);
 /* Whether no node has that store any more. */
 bool repeat_is_store_lost(const struct world *world, const struct replica_id *store);
 /* Whether the registry of any node names such a store as a voter. */

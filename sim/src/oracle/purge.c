@@ -240,13 +240,18 @@ static bool is_referenced_by_voter(const struct purged *purged, const struct rep
     return is_referenced;
 }
 
+static bool has_read_wrong_bytes(const struct purged *purged)
+{
+    return strstr(purged->bucket_reason, replica_error_text(REPLICA_E_MISMATCH)) != NULL;
+}
+
 /* An object cannot be repacked while it has the wrong bytes of a file that is still referenced. The purge
  * then stays unconfirmed, and names that object. */
 static bool is_held_up_by_lie(const struct purged *purged)
 {
     const struct world *world = purged->world;
 
-    if (strstr(purged->bucket_reason, replica_error_text(REPLICA_E_MISMATCH)) == NULL)
+    if (!has_read_wrong_bytes(purged))
         return false;
 
     for (size_t i = 0; i < world->calls_n; i++) {
@@ -270,7 +275,11 @@ static void check_purged(struct purged *purged)
     if (find_bucket_owner(purged) != NULL)
         (void)repeat_replace_lost_voters(world, purged->volume);
 
-    const bool is_wiped = world_run_until(world, has_wiped_bucket, purged, PURGED_MS);
+    bool is_wiped = world_run_until(world, has_wiped_bucket, purged, PURGED_MS);
+    if (!is_wiped && has_read_wrong_bytes(purged) && !is_held_up_by_lie(purged)) {
+        repeat_release_false_files(world);
+        is_wiped = world_run_until(world, has_wiped_bucket, purged, PURGED_MS);
+    }
     if (!is_wiped && !is_held_up_by_lie(purged))
         world_fail(world, "the bucket is not wiped: %s", purged->bucket_reason);
 

@@ -1,11 +1,14 @@
 /* Checks that a fault has prevented. The simulator ends the fault as an operator would, and the oracles then judge strictly.
  *
  * - A read that damage or a failed store has prevented is repeated at rest, after the map has been rebuilt.
- * - Deletions in a bucket, erasures and orphaned deltas wait for a lost voter, so that voter is replaced. */
+ * - Deletions in a bucket, erasures and orphaned deltas wait for a lost voter, so that voter is replaced.
+ * - A purge waits for an expired file with wrong bytes in the bucket while a program uses it, so programs close it and reload. */
 #include "oracle/promises.h"
 
 #include "cluster/control/control.h"
+#include "oracle/bucket.h"
 #include "peer/peer.h"
+#include "sim/open.h"
 #include "sim/partial.h"
 
 /* The shipped options replace a voter after ten minutes, and give up a stalled change after five more. */
@@ -66,6 +69,48 @@ void repeat_reads(struct world *world)
     }
     oracle->is_repeating = false;
     oracle->reads_n = 0;
+}
+
+/* False uploads */
+
+static void close_false_files(struct world *world, size_t at)
+{
+    const struct node *node = node_at(world, at);
+
+    /* A close moves the following files up. */
+    for (size_t i = 0; i < node->open_n;) {
+        const struct replica_content_id content = node->open[i].content;
+
+        if (oracle_bucket_is_exempt(world->options.bucket, &content))
+            world_open_close(world, at, &content);
+        else
+            i++;
+    }
+}
+
+static void reload_views(struct world *world, size_t node)
+{
+    for (size_t i = 0; world_node_is_up(world, node); i++) {
+        struct replica_views *views = gossip_peer_views(world_peer(world, node));
+        if (i >= replica_view_table_count(views))
+            return;
+
+        /* The view of a tag or a time refuses that. */
+        const struct replica_id view = replica_view_info(replica_view_table_at(views, i))->options.id;
+        (void)world_view_reload(world, node, &view);
+    }
+}
+
+void repeat_release_false_files(struct world *world)
+{
+    world_trace(world, "programs close the files with false uploads, and reload");
+    for (size_t node = 0; node < world->options.nodes; node++) {
+        close_false_files(world, node);
+        reload_views(world, node);
+    }
+
+    /* Nobody releases the leases that a node took before it restarted, so they have to expire. */
+    world_run_for(world, (uint64_t)WORLD_OPEN_PATIENCE_S * 1000);
 }
 
 /* Lost voters */

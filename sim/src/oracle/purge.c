@@ -11,6 +11,7 @@
 #include "gossip/answer.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/purge.h"
+#include "peer/peer.h"
 #include "replica/purge.h"
 #include "sim/purge.h"
 
@@ -265,6 +266,29 @@ static bool is_held_up_by_lie(const struct purged *purged)
     return false;
 }
 
+/* Whether a voter still keeps a liar's file that was not purged, for a lease or for an outdated view. */
+static bool keeps_false_file(struct purged *purged)
+{
+    const struct world *world = purged->world;
+    const struct replica_id *volume = &world->oracle->volumes[purged->volume].id;
+
+    for (size_t i = 0; i < world->calls_n; i++) {
+        const struct world_call *put = world->calls[i];
+        bool is_kept = false;
+
+        if (put->kind != CALL_EDIT || put->edit != EDIT_PUT || is_purged_put(purged, put))
+            continue;
+
+        for (size_t node = 0; node < world->options.nodes && !is_kept; node++)
+            if (world_node_is_up(world, node) && oracle_is_voter(world, node, purged->volume))
+                (void)retention_reasons_refer(&world_peer(world, node)->retention, volume, &put->content,
+                                              &is_kept);
+        if (is_kept && oracle_bucket_is_exempt(world->options.bucket, &put->content))
+            return true;
+    }
+    return false;
+}
+
 static void check_purged(struct purged *purged)
 {
     struct world *world = purged->world;
@@ -276,7 +300,9 @@ static void check_purged(struct purged *purged)
         (void)repeat_replace_lost_voters(world, purged->volume);
 
     bool is_wiped = world_run_until(world, has_wiped_bucket, purged, PURGED_MS);
-    if (!is_wiped && has_read_wrong_bytes(purged) && !is_held_up_by_lie(purged)) {
+
+    /* No version references the false file any more, so the purge must end once programs have let go of it. */
+    if (!is_wiped && has_read_wrong_bytes(purged) && !is_held_up_by_lie(purged) && keeps_false_file(purged)) {
         repeat_release_false_files(world);
         is_wiped = world_run_until(world, has_wiped_bucket, purged, PURGED_MS);
     }

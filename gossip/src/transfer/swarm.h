@@ -413,7 +413,7 @@ struct swarm_fetch {
     bool is_released;  /* It is not begun because it has no source or is buffered, not for lack of space. */
     bool has_retried;  /* for lack of space, since the last piece that was stored */
 
-    /* A caller has joined, or a piece has arrived, since the holders' refusals were last forgotten. */
+    /* The first caller has joined, or a piece has arrived, since the holders' refusals were last forgotten. */
     bool is_search_outdated;
 };
 

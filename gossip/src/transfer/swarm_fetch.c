@@ -301,6 +301,12 @@ static int add_waiter(struct gossip_swarm *swarm, struct swarm_fetch *fetch,
     }
     if (waiter->token == 0 && !waiter->range)
         fetch->large->prefetch = waiter;
+
+    /* A search that began after the first caller came is recent enough for all. Otherwise a stream of callers could keep
+     * the first one waiting for ever. */
+    if (fetch->waiters.n == 0 && fetch->holders.n > 0)
+        fetch->is_search_outdated = true;
+
     insert_waiter(fetch, waiter);
     replica_list_append(&swarm->progress, &waiter->in_progress);
     return 0;
@@ -461,8 +467,6 @@ void swarm_fetch_on_want(struct gossip_swarm *swarm, const struct gossip_swarm_e
     }
     if (event->token == 0)
         fetch->wants++;
-    else if (!made)
-        fetch->is_search_outdated = true;
     start_wanted(swarm, fetch, event, volume, made, update);
 }
 

@@ -468,7 +468,7 @@ static bool needs_new_search(const struct swarm_fetch *fetch)
     if (!fetch->is_search_outdated || fetch->waiters.n == 0)
         return false;
 
-    /* A search would repeat the download, whose attempts have taken seconds already. */
+    /* A search would repeat the download from the bucket, whose attempts have taken seconds already. */
     if (swarm_import_failure(fetch, &code) != NULL)
         return false;
 

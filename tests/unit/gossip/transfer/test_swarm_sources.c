@@ -255,6 +255,25 @@ static void refusal_before_the_last_piece_does_not_mean_absent(void **state)
     swarm_net_destroy(&net);
 }
 
+/* Nobody has the content, and further readers keep coming while the first one waits. */
+static void later_readers_do_not_postpone_the_error(void **state)
+{
+    struct swarm_net *net = swarm_net_new(3, 3, NULL);
+    const struct replica_content_id id = swarm_net_put(net, 0, 3, MIB + 100);
+    (void)state;
+
+    net->nodes[0].denies = true;
+    swarm_net_want(net, 2, &id, NOBODY, 0);
+    swarm_net_run(net, 50);
+
+    for (uint64_t token = 1; token <= 100 && net->nodes[2].answered == 0; token++) {
+        swarm_net_want_range(net, 2, &id, NOBODY, 0, 1, token);
+        swarm_net_run(net, 50);
+    }
+    assert_int_equal(net->nodes[2].code, REPLICA_E_ABSENT);
+    swarm_net_destroy(&net);
+}
+
 /* The only holder has restarted, and is not asked while it counts as dead. Another fetch revives it at any moment. */
 static void unasked_holder_does_not_mean_absent(void **state)
 {
@@ -364,6 +383,7 @@ int main(void)
         cmocka_unit_test(absent_is_not_unreachable),
         cmocka_unit_test(refusal_before_the_read_does_not_mean_absent),
         cmocka_unit_test(refusal_before_the_last_piece_does_not_mean_absent),
+        cmocka_unit_test(later_readers_do_not_postpone_the_error),
         cmocka_unit_test(unasked_holder_does_not_mean_absent),
         cmocka_unit_test(busy_holder_does_not_mean_absent),
         cmocka_unit_test(unknown_members_are_unavailable_soon),

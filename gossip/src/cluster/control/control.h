@@ -179,6 +179,7 @@ struct control_copy {
     uint64_t next_ms;         /* the next pull, or the end of patience with the present one */
     uint64_t began_ms;        /* the last one */
     uint64_t answered_ms;     /* by a member of the log */
+    uint64_t asked_wall_ms;   /* When the oldest unanswered pull began. */
     bool news;                /* heard of since then */
     struct replica_id source; /* asked; zero: nobody */
     uint64_t cursor;          /* volumes changed up to this are staged or held */
@@ -647,7 +648,9 @@ bool control_audit_hear(struct gossip_control *control, const struct replica_id 
  * deleted. */
 void control_audit_removing(struct gossip_control *control, const struct gossip_volume *volume,
                             struct gossip_update *update);
-void control_audit_taken_over(struct gossip_control *control, struct gossip_update *update);
+/* leader: of the log, according to the source of the pull. */
+void control_audit_taken_over(struct gossip_control *control, const struct replica_id *leader,
+                              struct gossip_update *update);
 /* The name that a lost volume had; borrowed until the next step. */
 const char *control_audit_lost_name(const struct gossip_control *control, const struct replica_id *volume);
 

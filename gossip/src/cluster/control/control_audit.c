@@ -55,11 +55,19 @@ int control_audit_load(struct gossip_control *control)
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-static void confirm(struct gossip_control *control, struct gossip_update *update)
+/* The copy is level with the source of the pull, which follows `leader`. */
+static void confirm(struct gossip_control *control, const struct replica_id *leader,
+                    struct gossip_update *update)
 {
     uint8_t value[8];
-    control->audit.confirmed_ms = control->wall_ms;
-    replica_u64_encode(control->wall_ms, value);
+
+    /* Any other member may have been offline for days, and still be catching up. */
+    if (!replica_id_equal(&control->copy.source, leader))
+        return;
+
+    /* An answer is only as recent as its question, because this node may have been suspended in between. */
+    control->audit.confirmed_ms = control->copy.asked_wall_ms;
+    replica_u64_encode(control->audit.confirmed_ms, value);
     replica_kv_batch_put(&update->log, CONFIRM_KEY, strlen(CONFIRM_KEY), value, sizeof value);
 }
 
@@ -96,7 +104,7 @@ bool control_audit_hear(struct gossip_control *control, const struct replica_id 
               (claim->fingerprint != 0 && claim->fingerprint != control_audit_fingerprint(registry, NULL))))
         dissent->contradicts |= bit;
     else if (claim->index == registry->index && control->wall_ms - control->audit.confirmed_ms >= CONFIRM_MS)
-        confirm(control, update);
+        confirm(control, &claim->leader, update);
     if (dissent_is_majority(dissent, &control->members) || dissent->contradicts != 0)
         control->copy.news = true; /* the next pull comes soon */
     return dissent_prevails(dissent, &control->members, control->member,
@@ -126,10 +134,11 @@ void control_audit_removing(struct gossip_control *control, const struct gossip_
     gossip_update_note(update, GOSSIP_NOTE_VOLUME_LOST, &volume->id, NULL, NULL);
 }
 
-void control_audit_taken_over(struct gossip_control *control, struct gossip_update *update)
+void control_audit_taken_over(struct gossip_control *control, const struct replica_id *leader,
+                              struct gossip_update *update)
 {
     memset(&control->audit.dissent, 0, sizeof control->audit.dissent);
-    confirm(control, update);
+    confirm(control, leader, update);
 }
 
 const char *control_audit_lost_name(const struct gossip_control *control, const struct replica_id *volume)

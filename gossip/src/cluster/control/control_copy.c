@@ -66,6 +66,11 @@ static void begin_pull(struct gossip_control *control, const struct replica_id *
                        struct gossip_update *update)
 {
     struct control_copy *copy = &control->copy;
+
+    /* The answer to an abandoned pull can pass for the answer to this one. */
+    if (replica_id_is_zero(&copy->source))
+        copy->asked_wall_ms = control->wall_ms;
+
     control_copy_drop(copy);
     copy->source = *source;
     copy->whole = whole;
@@ -275,7 +280,7 @@ static void take_over(struct gossip_control *control, const struct control_state
         control_members_refresh(control);
         control->hint_term = 0;
     }
-    control_audit_taken_over(control, update);
+    control_audit_taken_over(control, &state->leader, update);
     control_registry_write_state(registry, update);
     if (is_news)
         control_copy_news(control, update);

@@ -1,8 +1,8 @@
 /* Uploading the backlog. A *round* goes through the backlog once, in batches:
  *
- *   IDLE ─▸ [DELEGATING] ─▸ COLLECTING ─▸ PLANNING ─▸ UPLOADING ─▸ IDLE
- *                               ▴                         │
- *                               └─────────────────────────┘ the round has more contents
+ *   IDLE ─▸ RELOADING ─▸ [DELEGATING] ─▸ COLLECTING ─▸ PLANNING ─▸ UPLOADING ─▸ IDLE
+ *                                            ▴                         │
+ *                                            └─────────────────────────┘ the round has more contents
  *
  * A batch is sorted by path, so that the files of a directory share objects. If the backlog is larger than a batch, the
  * round first follows the map, which is in that order too. It always ends by following the backlog's own records.
@@ -20,6 +20,7 @@
 #include "replica/backlog.h"
 #include "replica/merkle.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -54,7 +55,14 @@ struct drain {
 };
 
 struct round {
-    enum { ROUND_IDLE, ROUND_DELEGATING, ROUND_COLLECTING, ROUND_PLANNING, ROUND_UPLOADING } phase;
+    enum {
+        ROUND_IDLE,
+        ROUND_RELOADING,
+        ROUND_DELEGATING,
+        ROUND_COLLECTING,
+        ROUND_PLANNING,
+        ROUND_UPLOADING
+    } phase;
     enum { SOURCE_MAP, SOURCE_RECORDS, SOURCE_NONE } source;
     struct replica_buffer position; /* in the map */
     struct replica_backlog_cursor cursor;
@@ -106,6 +114,8 @@ static void close_round(struct gossip_bucket *bucket, struct bucket_archiver *ar
     struct round *round = &archiver->round;
     if (round->phase == ROUND_UPLOADING)
         bucket_upload_cancel(bucket, archiver->volume, archiver);
+    if (round->phase == ROUND_RELOADING)
+        bucket_call_forget(bucket, archiver);
     if (round->phase == ROUND_DELEGATING)
         bucket_job_cancel(bucket, archiver);
     clear_batch(round);
@@ -427,6 +437,33 @@ static int delegate_round(struct gossip_bucket *bucket, struct bucket_archiver *
     return bucket_delegate(bucket, archiver->volume, &voter, on_delegated, archiver);
 }
 
+static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
+{
+    struct bucket_archiver *archiver = context;
+
+    assert(archiver->round.phase == ROUND_RELOADING);
+    archiver->round.phase = ROUND_COLLECTING;
+    bucket->update->again = true;
+
+    if (answer->code == 0)
+        return delegate_round(bucket, archiver);
+    end_round(bucket, archiver, answer->code, answer->reason);
+    return 0;
+}
+
+/* A voter that was offline may have been replaced, and then no purge has waited for it. Its backlog would put the purged
+ * files back into the bucket. The reload tells it that it has lost its seat, which ends the round. */
+static int reload_volume(struct gossip_bucket *bucket, struct bucket_archiver *archiver)
+{
+    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
+                                                .volume = archiver->volume->id,
+                                                .mode = GOSSIP_RELOAD_QUORUM,
+                                                .stays = true};
+
+    archiver->round.phase = ROUND_RELOADING;
+    return bucket_call_peer(bucket, &request, on_reloaded, archiver);
+}
+
 static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiver *archiver,
                               const struct bucket_backlog_survey *survey)
 {
@@ -449,7 +486,7 @@ static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiv
         .planner.ignores_claims = true,
         .budget = is_archiver || is_asked ? UINT64_MAX : HELP_OBJECTS * bucket->options.object_bytes,
         .is_archiver = is_archiver && !is_asked};
-    return survey->stored_bytes > 0 ? delegate_round(bucket, archiver) : 0;
+    return survey->stored_bytes > 0 ? reload_volume(bucket, archiver) : 0;
 }
 
 /* Steps */

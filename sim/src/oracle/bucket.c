@@ -220,6 +220,25 @@ static bool has_extent(const struct body *body, const struct replica_extent *wan
     return false;
 }
 
+/* Whether the content reuses the location of an unchanged chunk, which a liar has uploaded for an earlier version. Its
+ * writer does not upload that chunk again. */
+static bool inherits_false_chunk(struct place place, const struct replica_content_id *content)
+{
+    const struct data_watched *data = &place_watched(place)->data;
+    const struct prefix prefix = {place.world->options.bucket, data->bucket.address};
+
+    for (size_t i = 0; i < data->locations_n; i++) {
+        const struct replica_location *location = &data->locations[i];
+        if (!replica_content_id_equal(&location->extent.content, content))
+            continue;
+
+        const struct body *body = find_body(&prefix, &location->object);
+        if (body != NULL && body->is_false && !has_extent(body, &location->extent))
+            return true;
+    }
+    return false;
+}
+
 /* A location may be inherited from another content that has the same chunks. */
 static bool has_chunks(const struct world *world, const struct body *body,
                        const struct replica_extent *extent)
@@ -315,7 +334,10 @@ static int look_at_committed_op(void *context, const struct replica_op *op)
         oracle_bucket_is_safe(committed->place, content) ||
         oracle_excuse(world, WORLD_EXCUSE_BUCKET_EXPIRED_HISTORY, is_replaced))
         return 0;
-    if (!oracle_bucket_is_exempt(world->options.bucket, content) || is_honest_put(committed, op))
+
+    const bool has_uploaded_all =
+        is_honest_put(committed, op) && !inherits_false_chunk(committed->place, content);
+    if (!oracle_bucket_is_exempt(world->options.bucket, content) || has_uploaded_all)
         world_fail(world, "%.*s is committed, but its data is neither in the bucket nor on a majority",
                    (int)op->path.size, op->path.text);
     return 0;

@@ -190,13 +190,17 @@ static bool is_removed_by_ancestor(const struct comparison *comparison, const st
 
 /* The recovered volume may already have removed a link object without names itself (replica/nameless.h). Such a
  * removal keeps the object's entry, which is compared instead. */
-static bool is_kept_by_own_removal(const struct comparison *comparison, const struct replica_op *op,
-                                   const struct replica_version *version)
+static bool has_entry_of_removed_object(const struct comparison *comparison, const struct replica_op *op,
+                                        const struct replica_version *version)
 {
-    if (op->target != REPLICA_TARGET_OBJECT || !version->tombstone)
+    if (op->target != REPLICA_TARGET_OBJECT || op->tombstone || !version->tombstone ||
+        version->entry.kind == 0)
         return false;
-    return ledger_commit(comparison->place.world->oracle, &version->stamp.commit) == NULL &&
-           replica_entry_equal(&version->entry, &op->entry);
+
+    /* Only the recovered volume can have made a later commit that its origin has never seen. */
+    const bool is_own = replica_stamp_compare(&version->stamp, &comparison->delta->stamp) > 0 &&
+                        ledger_commit(comparison->place.world->oracle, &version->stamp.commit) == NULL;
+    return is_own && replica_entry_equal(&version->entry, &op->entry);
 }
 
 static int compare_op(void *context, const struct replica_op *op)
@@ -217,7 +221,7 @@ static int compare_op(void *context, const struct replica_op *op)
                                              replica_entry_equal(&version.entry, &op->entry);
     const bool is_removed = !exists && (replica_stamp_compare(last_removal(comparison, op), stamp) > 0 ||
                                         is_removed_by_ancestor(comparison, op));
-    const bool is_kept = exists && is_kept_by_own_removal(comparison, op, &version);
+    const bool is_kept = exists && has_entry_of_removed_object(comparison, op, &version);
     if (!is_same && !is_inherited && !is_removed && !is_kept)
         world_fail(comparison->place.world, "a recovered volume lacks a commit's change of %.*s",
                    (int)op->path.size, op->path.text);

@@ -102,6 +102,28 @@ static bool has_all_puts(const struct world *world, size_t node, size_t volume)
     return oracle_is_voter(world, node, volume) && !oracle_is_deleted(world, node, &watched->id);
 }
 
+/* An empty file in the place of one that its view has renamed away begins a new log, so it leaves another writer's
+ * data at that path (replica/view_intent.h). */
+static bool begins_log_after_rival(const struct world *world, const struct world_call *put)
+{
+    bool has_rotated = false, has_rival = false;
+
+    if (put->edit != EDIT_PUT || put->size > 0)
+        return false;
+
+    for (size_t i = 0; i < world->calls_n; i++) {
+        const struct world_call *other = world->calls[i];
+        if (other->kind != CALL_EDIT || other->edit == EDIT_OTHER || !edit_touches(other, put->path))
+            continue;
+
+        if (!replica_id_equal(&other->view, &put->view))
+            has_rival = true;
+        else if (other->token < put->token) /* The last such edit counts. */
+            has_rotated = other->edit == EDIT_RENAME;
+    }
+    return has_rotated && has_rival;
+}
+
 static void check_due(struct world *world, size_t node, size_t volume)
 {
     size_t delta = 0;
@@ -113,7 +135,7 @@ static void check_due(struct world *world, size_t node, size_t volume)
         look_in_volume(world, node, put->volume, &find);
         if (put->oracle.may_be_aside || (!find.found && oracle_leftover_may_lose(world, put)))
             look_aside(world, node, put->volume, &find);
-        if (!find.found)
+        if (!find.found && !begins_log_after_rival(world, put))
             world_fail(world, "node %zu: edit %llu of %s was acknowledged by a commit, and is nowhere", node,
                        (unsigned long long)put->token, edit_target(put));
     }

@@ -4,17 +4,19 @@
 #include "gossip/bucket_recover.h"
 #include "gossip/bucket_wipe.h"
 #include "gossip/purge.h"
+#include "peer/peer.h"
 #include "replica/purge.h"
 #include "replica/purge_bucket.h"
 #include "sim/purge.h"
 #include "sim/tag.h"
 #include "trials.h"
 
-#define MIB      ((size_t)1 << 20)
-#define WIPED_MS 200000
-#define GRACE_MS (10 * WIPED_MS) /* The usual collection deletes nothing in these tests. */
-#define SMALL    5000
-#define LARGE    (3 * TEST_BUCKET_DIRECT_BYTES)
+#define MIB        ((size_t)1 << 20)
+#define WIPED_MS   200000
+#define GRACE_MS   (10 * WIPED_MS) /* The usual collection deletes nothing in these tests. */
+#define REPLACE_MS 5000
+#define SMALL      5000
+#define LARGE      (3 * TEST_BUCKET_DIRECT_BYTES)
 
 enum { VOTERS = 3, WRITER = VOTERS, READER, NODES };
 
@@ -277,6 +279,44 @@ static void a_wipe_waits_for_all_voters_and_for_the_bucket(void **state)
     expect_neighbours_and_end(&test);
 }
 
+static void configure_replacing(void *context, size_t node, struct gossip_peer_options *options)
+{
+    configure(context, node, options);
+    options->control.changes = 1;
+    options->control.replace_ms = REPLACE_MS;
+}
+
+/* To the outcast, the others are dead and the wiped objects are missing. It still has their data. */
+static void a_replaced_voter_that_is_cut_off_repairs_nothing(void **state)
+{
+    struct test_bucket test;
+    struct world_options options;
+    (void)state;
+
+    world_options_default(&options);
+    options.nodes = NODES;
+    options.founders = VOTERS;
+    options.candidates = VOTERS + 1;
+    options.configure = configure_replacing;
+    forgetters = 0;
+    test_bucket_begin(&test, &options);
+    write_versions(&test);
+
+    /* At least one of the nodes 1 and 2 is a voter. */
+    struct world *world = test.three.world;
+    const struct gossip_peer *first = world_peer(world, 1);
+    const size_t outcast = gossip_control_has_seat(first->control, &test.three.volume, &first->self) ? 1 : 2;
+    world_link_isolate(world, outcast);
+    world_run_for(world, 10 * REPLACE_MS);
+
+    purge(&test);
+    world_run_for(world, WIPED_MS);
+    for (size_t i = 0; i < SIZES_N; i++)
+        assert_false(is_in_bucket(&test, SIZES[i]));
+    test_sound(world);
+    test_bucket_end(&test);
+}
+
 /* The outage lets the purge leave the log, so the recovery finds its record in the snapshot. */
 static void a_recovered_volume_knows_of_the_purge(void **state)
 {
@@ -374,6 +414,7 @@ int main(void)
         cmocka_unit_test(any_voter_with_an_outdated_note_causes_another_wipe),
         cmocka_unit_test(the_next_archiver_does_not_wipe_again),
         cmocka_unit_test(a_wipe_waits_for_all_voters_and_for_the_bucket),
+        cmocka_unit_test(a_replaced_voter_that_is_cut_off_repairs_nothing),
         cmocka_unit_test(a_recovered_volume_knows_of_the_purge),
         cmocka_unit_test(a_wipe_survives_crashes_and_errors_while_others_commit),
         cmocka_unit_test(versions_of_another_file_still_share_their_chunks),

@@ -167,6 +167,14 @@ int bucket_call_peer(struct gossip_bucket *bucket, const struct gossip_peer_requ
     return bucket->request(bucket->request_context, &own);
 }
 
+int bucket_call_reload(struct gossip_bucket *bucket, const struct replica_id *volume, bucket_done_fn *done,
+                       void *context)
+{
+    const struct gossip_peer_request request = {
+        .kind = GOSSIP_PEER_RELOAD, .volume = *volume, .mode = GOSSIP_RELOAD_QUORUM, .stays = true};
+    return bucket_call_peer(bucket, &request, done, context);
+}
+
 int bucket_call_commit(struct gossip_bucket *bucket, const struct replica_id *volume,
                        struct replica_op_list *list, bucket_done_fn *done, void *context)
 {

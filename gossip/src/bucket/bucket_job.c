@@ -214,9 +214,7 @@ bucket_done_fn *bucket_job_then(struct bucket_job *job, bucket_done_fn *step)
 
 int bucket_job_reload(struct gossip_bucket *bucket, struct bucket_job *job, bucket_done_fn *done)
 {
-    const struct gossip_peer_request request = {
-        .kind = GOSSIP_PEER_RELOAD, .volume = job->entry.id, .mode = GOSSIP_RELOAD_QUORUM, .stays = true};
-    return bucket_call_peer(bucket, &request, done, job);
+    return bucket_call_reload(bucket, &job->entry.id, done, job);
 }
 
 int bucket_job_put(struct gossip_bucket *bucket, struct bucket_job *job, const struct bucket_key *key,

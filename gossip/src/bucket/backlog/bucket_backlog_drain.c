@@ -437,6 +437,7 @@ static int delegate_round(struct gossip_bucket *bucket, struct bucket_archiver *
     return bucket_delegate(bucket, archiver->volume, &voter, on_delegated, archiver);
 }
 
+/* If the reload has shown that this node has lost its seat, find_obstacle ends the round before it goes on. */
 static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct bucket_archiver *archiver = context;
@@ -445,23 +446,13 @@ static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct
     archiver->round.phase = ROUND_COLLECTING;
     bucket->update->again = true;
 
-    if (answer->code == 0)
-        return delegate_round(bucket, archiver);
-    end_round(bucket, archiver, answer->code, answer->reason);
-    return 0;
-}
-
-/* A voter that was offline may have been replaced, and then no purge has waited for it. Its backlog would put the purged
- * files back into the bucket. The reload tells it that it has lost its seat, which ends the round. */
-static int reload_volume(struct gossip_bucket *bucket, struct bucket_archiver *archiver)
-{
-    const struct gossip_peer_request request = {.kind = GOSSIP_PEER_RELOAD,
-                                                .volume = archiver->volume->id,
-                                                .mode = GOSSIP_RELOAD_QUORUM,
-                                                .stays = true};
-
-    archiver->round.phase = ROUND_RELOADING;
-    return bucket_call_peer(bucket, &request, on_reloaded, archiver);
+    if (answer->code != 0) {
+        end_round(bucket, archiver, answer->code, answer->reason);
+        return 0;
+    }
+    if (bucket_backlog_survey(bucket, archiver->volume).stored_bytes == 0)
+        return 0;
+    return delegate_round(bucket, archiver);
 }
 
 static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiver *archiver,
@@ -481,12 +472,12 @@ static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiv
         return 0;
     }
     archiver->round = (struct round){
-        .phase = ROUND_COLLECTING,
+        .phase = ROUND_RELOADING,
         .source = survey->contents > BATCH_MAX ? SOURCE_MAP : SOURCE_RECORDS,
         .planner.ignores_claims = true,
         .budget = is_archiver || is_asked ? UINT64_MAX : HELP_OBJECTS * bucket->options.object_bytes,
         .is_archiver = is_archiver && !is_asked};
-    return survey->stored_bytes > 0 ? reload_volume(bucket, archiver) : 0;
+    return bucket_call_reload(bucket, &archiver->volume->id, on_reloaded, archiver);
 }
 
 /* Steps */

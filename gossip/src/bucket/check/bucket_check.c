@@ -178,6 +178,16 @@ static int list_objects(struct gossip_bucket *bucket, struct check *check)
     return rv != 0 ? rv : REPLICA_E_AGAIN;
 }
 
+/* To a replaced voter, the objects that a purge has deleted without it look like damage. */
+static int reload_volume(struct gossip_bucket *bucket, struct check *check)
+{
+    check->has_called = true;
+    check->calls_n++;
+
+    const int rv = bucket_call_reload(bucket, &check->volume->id, bucket_check_on_done, check);
+    return rv != 0 ? rv : REPLICA_E_AGAIN;
+}
+
 /* An object is retired even if some of its data is lost. Otherwise a writer that has the data would not upload it. */
 static int retire_some(struct gossip_bucket *bucket, struct check *check)
 {
@@ -267,6 +277,8 @@ static int run_stage(struct gossip_bucket *bucket, struct check *check)
         return check->totals.repairs && (!check->is_automatic || check->suspects_n > 0)
                    ? bucket_check_read(bucket, check)
                    : 0;
+    case CHECK_RELOADING:
+        return check->totals.repairs && !check->has_called ? reload_volume(bucket, check) : 0;
     case CHECK_FILES:
         return bucket_check_files(bucket, check);
     case CHECK_RETIRING:

@@ -3,6 +3,7 @@
  *   WAITING    until this voter holds the commits that the caller has seen                    bucket_check.c
  *   LISTING    compares the objects in the bucket with those in the catalog                   bucket_inventory.c
  *   READING    reads the locations back, and turns good claims into verified locations        bucket_check_read.c
+ *   RELOADING  makes sure that this node is still a voter, before it uploads anything         bucket_check.c
  *   FILES      finds the contents that sound objects do not cover, and uploads them again     bucket_check_files.c
  *   RETIRING   retires the bad objects, so that no later commit relies on them                bucket_check.c
  *   RECORDING  records the contents that could not be repaired as lost                        bucket_check.c
@@ -44,6 +45,7 @@ enum check_stage {
     CHECK_WAITING,
     CHECK_LISTING,
     CHECK_READING,
+    CHECK_RELOADING,
     CHECK_FILES,
     CHECK_RETIRING,
     CHECK_RECORDING,

@@ -179,7 +179,7 @@ struct control_copy {
     uint64_t next_ms;         /* the next pull, or the end of patience with the present one */
     uint64_t began_ms;        /* the last one */
     uint64_t answered_ms;     /* by a member of the log */
-    uint64_t asked_wall_ms;   /* When the oldest unanswered pull began. */
+    uint64_t asked_wall_ms;   /* When this node last began a pull while none was under way. */
     bool news;                /* heard of since then */
     struct replica_id source; /* asked; zero: nobody */
     uint64_t cursor;          /* volumes changed up to this are staged or held */
@@ -202,9 +202,8 @@ struct control_lost {
 };
 struct control_audit {
     struct dissent dissent;
-    uint64_t term; /* in which dissent.lacks was collected */
-    uint64_t
-        confirmed_ms; /* wall time at which the copy was current, up to an hour before the last such time */
+    uint64_t term;         /* in which dissent.lacks was collected */
+    uint64_t confirmed_ms; /* a wall time at which the copy was level with the leader; renewed about hourly */
     struct control_lost *lost; /* the volumes that the last pull removed although they were not deleted */
     size_t lost_n, lost_capacity;
 };

@@ -1,8 +1,8 @@
 /* Uploading the backlog. A *round* goes through the backlog once, in batches:
  *
- *   IDLE ─▸ RELOADING ─▸ [DELEGATING] ─▸ COLLECTING ─▸ PLANNING ─▸ UPLOADING ─▸ IDLE
- *                                            ▴                         │
- *                                            └─────────────────────────┘ the round has more contents
+ *   IDLE ─▸ [RELOADING] ─▸ [DELEGATING] ─▸ COLLECTING ─▸ PLANNING ─▸ UPLOADING ─▸ IDLE
+ *                                              ▴                         │
+ *                                              └─────────────────────────┘ the round has more contents
  *
  * A batch is sorted by path, so that the files of a directory share objects. If the backlog is larger than a batch, the
  * round first follows the map, which is in that order too. It always ends by following the backlog's own records.
@@ -455,6 +455,16 @@ static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct
     return delegate_round(bucket, archiver);
 }
 
+/* The survey may be older than the records that a round reads. After an error, the round finds that error too. */
+static bool is_backlog_empty(struct gossip_bucket *bucket, const struct bucket_volume *volume)
+{
+    struct replica_backlog_cursor cursor = {0};
+    struct replica_content_id content;
+
+    bucket->update->reads++;
+    return replica_backlog_next(bucket_replica(bucket, volume), &cursor, &content) == REPLICA_E_NOTFOUND;
+}
+
 static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiver *archiver,
                               const struct bucket_backlog_survey *survey)
 {
@@ -472,11 +482,15 @@ static int begin_round_if_due(struct gossip_bucket *bucket, struct bucket_archiv
         return 0;
     }
     archiver->round = (struct round){
-        .phase = ROUND_RELOADING,
+        .phase = ROUND_COLLECTING,
         .source = survey->contents > BATCH_MAX ? SOURCE_MAP : SOURCE_RECORDS,
         .planner.ignores_claims = true,
         .budget = is_archiver || is_asked ? UINT64_MAX : HELP_OBJECTS * bucket->options.object_bytes,
         .is_archiver = is_archiver && !is_asked};
+    if (is_backlog_empty(bucket, archiver->volume))
+        return 0;
+
+    archiver->round.phase = ROUND_RELOADING;
     return bucket_call_reload(bucket, &archiver->volume->id, on_reloaded, archiver);
 }
 

@@ -116,10 +116,11 @@ static bool begins_log_after_rival(const struct world *world, const struct world
         if (other->kind != CALL_EDIT || other->edit == EDIT_OTHER || !edit_touches(other, put->path))
             continue;
 
+        const bool leaves_file = other->edit != EDIT_REMOVE && strcmp(edit_target(other), put->path) == 0;
         if (!replica_id_equal(&other->view, &put->view))
-            has_rival = true;
+            has_rival = has_rival || leaves_file;
         else if (other->token < put->token) /* The last such edit counts. */
-            has_rotated = other->edit == EDIT_RENAME;
+            has_rotated = other->edit == EDIT_RENAME && !leaves_file;
     }
     return has_rotated && has_rival;
 }

@@ -176,8 +176,9 @@ int bucket_call_shell(struct gossip_bucket *bucket, struct gossip_bucket_order *
  * wait for a sync. */
 int bucket_call_peer(struct gossip_bucket *bucket, const struct gossip_peer_request *request,
                      bucket_done_fn *done, void *context);
-/* Reloads the volume from a majority, without a view. After a success, this node knows whether it still has a seat. A voter
- * must do that before it uploads stored data: if it was replaced while it was away, no purge has waited for it. */
+/* Reloads the volume from a majority, without a view. The answer is that of any reload. After a success, the
+ * registry shows whether this node still has a seat. A voter must do that before it uploads stored data: if
+ * it was replaced while it was away, no purge has waited for it. Errors: NOMEM. */
 int bucket_call_reload(struct gossip_bucket *bucket, const struct replica_id *volume, bucket_done_fn *done,
                        void *context);
 /* Sorts the list and commits it as this voter, without a view. The list is left empty. The answer is that of any commit

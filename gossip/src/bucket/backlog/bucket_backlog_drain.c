@@ -437,7 +437,7 @@ static int delegate_round(struct gossip_bucket *bucket, struct bucket_archiver *
     return bucket_delegate(bucket, archiver->volume, &voter, on_delegated, archiver);
 }
 
-/* If the reload has shown that this node has lost its seat, find_obstacle ends the round before it goes on. */
+/* If this node has lost its seat, the reload has updated the registry, and find_obstacle ends the round. */
 static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct bucket_answer *answer)
 {
     struct bucket_archiver *archiver = context;
@@ -455,7 +455,8 @@ static int on_reloaded(struct gossip_bucket *bucket, void *context, const struct
     return delegate_round(bucket, archiver);
 }
 
-/* The survey may be older than the records that a round reads. After an error, the round finds that error too. */
+/* This reads the records, as a round does, because the survey may be out of date. An error counts as not
+ * empty, so that it cannot skip the reload. */
 static bool is_backlog_empty(struct gossip_bucket *bucket, const struct bucket_volume *volume)
 {
     struct replica_backlog_cursor cursor = {0};

@@ -62,18 +62,20 @@ def test_copies_and_removals_of_other_paths_commit_alone(volume):
     assert texts(volume) == {"best": "old"}
 
 
-def test_a_draft_that_copy_from_ignores_is_reported(volume, caplog):
+def test_copy_from_never_takes_an_older_version_than_its_handle_shows(volume):
     write(volume, "d/last", "old")
     volume.commit()
     write(volume, "d/last", "new")
-    volume.copy_from(volume, "d/last", "best")
-    assert "ignores the uncommitted version of d/last" in caplog.text
+    for source in "d/last", "d", "d/.", "/":
+        with pytest.raises(remora.Invalid, match="d/last has uncommitted changes"):
+            volume.copy_from(volume, source, "best", recursive=True)
+    volume.copy_from(volume.name, "d/last", "previous")
     volume.commit()
-    caplog.clear()
+
     write(volume, "different", "text")
     volume.copy_from(volume, "d/last", "best")
-    assert "ignores" not in caplog.text
     volume.commit()
+    assert texts(volume) == {"d/last": "new", "best": "new", "previous": "old", "different": "text"}
 
 
 @pytest.mark.parametrize("method", ["copy", "cp_file"])

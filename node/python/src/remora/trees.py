@@ -124,7 +124,7 @@ def copy_from(
 ) -> entries.Commit:
     """Copies one path or several from another volume or version in one commit. As with `cp`, a source goes inside
     `dst_path` if that is a directory, and "dir/." means all entries of a directory. The storage nodes of this volume fetch
-    only the file data that they do not have.
+    only the file data that they do not have. If `source` is a handle with uncommitted changes in these paths, the call raises Invalid.
 
     With `delete`, `dst_path` becomes equal to the one source, and entries that the source lacks are deleted. The source's
     name is then appended only if `dst_path` ends in "/".
@@ -135,7 +135,7 @@ def copy_from(
     if delete and len(sources) != 1:
         raise Invalid(f"`delete` makes the target equal to one source, but {len(sources)} were given")
     if not isinstance(source, str) and (draft := source._view.find_draft(sources)) is not None:
-        _log.warning("%s: copy_from ignores the uncommitted version of %s; call commit() first", source.name, draft)
+        raise Invalid(f"{draft} has uncommitted changes; call commit() first, or pass {source.name!r} to copy the committed version")
     with _source(self, source) as origin, contextlib.closing(self._open_view()) as target:
         to = str(dst_path)
         goes_inside = len(sources) > 1 or to.endswith("/") or (not delete and self._is_directory(target, to))

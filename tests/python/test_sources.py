@@ -78,6 +78,17 @@ def test_copy_from_never_takes_an_older_version_than_its_handle_shows(volume):
     assert texts(volume) == {"d/last": "new", "best": "new", "previous": "old", "different": "text"}
 
 
+@pytest.mark.parametrize("repeats", [1, 100_000], ids=["inline", "large"])
+def test_copy_from_a_hold_takes_its_uncommitted_file(volume, repeats):
+    write(volume, "last", "old")
+    volume.commit()
+    with volume.hold():
+        write(volume, "last", "new" * repeats)
+        volume.copy_from(volume, "last", "best")
+    volume.discard()
+    assert texts(volume) == {"last": "old", "best": "new" * repeats}
+
+
 @pytest.mark.parametrize("method", ["copy", "cp_file"])
 def test_an_ignored_file_of_the_transaction_is_reported(fs, volume, caplog, method):
     path = f"{volume.name}/last"

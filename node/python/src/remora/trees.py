@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import PurePosixPath
 from typing import TYPE_CHECKING, Any
 
-from . import buckets, commits, entries, merges, origins, pending
+from . import buckets, commits, entries, merges, origins, pending, writers
 from .errors import Gone, Indeterminate, Invalid
 from .view import View, call
 
@@ -118,13 +118,22 @@ def _means_contents(path: str) -> bool:
     return path.rstrip("/").rpartition("/")[2] == "."
 
 
+def _refuse_drafts(source: Volume, paths: Sequence[str]) -> None:
+    draft = source._view.find_draft(paths)
+    if draft is not None:
+        raise Invalid(f"{draft} has uncommitted changes; call commit() first, or pass {source.name!r} to copy the committed version")
+
+
 def copy_from(
     self: Volume, source: Volume | str, src_paths: Path | Sequence[Path], dst_path: Path, recursive: bool = False, *,
     delete: bool = False, message: str = "",
 ) -> entries.Commit:
     """Copies one path or several from another volume or version in one commit. As with `cp`, a source goes inside
     `dst_path` if that is a directory, and "dir/." means all entries of a directory. The storage nodes of this volume fetch
-    only the file data that they do not have. If `source` is a handle with uncommitted changes in these paths, the call raises Invalid.
+    only the file data that they do not have.
+
+    The call copies the source's latest commit, or what its `hold` shows. It raises Invalid if the source is a handle that has
+    changed these paths since. Changes in a mount need a commit first.
 
     With `delete`, `dst_path` becomes equal to the one source, and entries that the source lacks are deleted. The source's
     name is then appended only if `dst_path` ends in "/".
@@ -134,9 +143,13 @@ def copy_from(
     sources = [str(src_paths)] if isinstance(src_paths, (str, os.PathLike)) else [str(path) for path in src_paths]
     if delete and len(sources) != 1:
         raise Invalid(f"`delete` makes the target equal to one source, but {len(sources)} were given")
-    if not isinstance(source, str) and (draft := source._view.find_draft(sources)) is not None:
-        raise Invalid(f"{draft} has uncommitted changes; call commit() first, or pass {source.name!r} to copy the committed version")
+    writers.wait_for_dropped_files()
+
     with _source(self, source) as origin, contextlib.closing(self._open_view()) as target:
+        # Only the handle's own view shows its uncommitted files.
+        if not isinstance(source, str) and origin is not source._view:
+            _refuse_drafts(source, sources)
+
         to = str(dst_path)
         goes_inside = len(sources) > 1 or to.endswith("/") or (not delete and self._is_directory(target, to))
         paths = []

@@ -1,6 +1,6 @@
 """A cluster of the previous release is upgraded node by node, while programs write, lock, save and load models
 in its mounts. None sees an error, and other nodes keep the checkpoints that unfinished saves were about to replace.
-A rollback causes no error either."""
+Runs keep their commit mode, and a quota holds at every step. A rollback causes no error either."""
 # Labels: gate
 import collections
 import functools
@@ -44,7 +44,9 @@ with open(sys.argv[1], "ab", buffering=0) as log:
     log.write(b"step 1\\n")
     sys.stdin.read()
 """
+RUN = 'echo begun >"$0"; echo ready; read _; echo ended >>"$0"; exit $1'
 PREVIOUS_CHECKPOINT = b"the previous checkpoint"
+QUOTA = 1 << 20
 
 
 @functools.cache
@@ -58,7 +60,7 @@ def shard(version):
 
 
 class Machine:
-    """A cache with three ordinary mounts, a shared one, and following mounts of a tag and of an origin.
+    """A cache with three ordinary mounts, a shared one, following mounts of a tag and of an origin, and two runs.
 
     Only child processes open files there. The fork that starts the next node would inherit a file of this
     process, and its close would wait for that very node."""
@@ -83,6 +85,15 @@ class Machine:
         writer.kill()
         writer.wait()
 
+        self.runs_by_code = {code: self.start_run(test, code) for code in (0, 7)}
+
+    def start_run(self, test, code):
+        """The run publishes its file only if it exits with 0. That is the default of the previous release."""
+        place = os.path.join(self.node.directory, f"{self.node.name}-batch-{code}")
+        mode = "" if self.node.program == PREVIOUS else ":commit=success"
+        return self.start_command(test, self.node.program, "--socket", self.node.socket, "run", "-q", "-v", f"batch:{place}{mode}",
+                                  "--", "sh", "-c", RUN, f"{place}/{self.node.name}-{code}", str(code))
+
     def rotate_checkpoint(self, test, top):
         """Removes one checkpoint, and begins to overwrite another. The hold keeps a commit from coming between the two."""
         self.node.cli("hold", top)
@@ -92,8 +103,10 @@ class Machine:
         return writer
 
     def start_program(self, test, *arguments):
-        program = test.enterContext(subprocess.Popen([sys.executable, *arguments], stdin=subprocess.PIPE,
-                                                     stdout=subprocess.PIPE))
+        return self.start_command(test, sys.executable, *arguments)
+
+    def start_command(self, test, *arguments):
+        program = test.enterContext(subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.PIPE))
         test.addCleanup(program.kill)
         test.assertEqual(program.stdout.readline(), b"ready\n", arguments)
         return program
@@ -129,6 +142,7 @@ class LiveUpgrade(unittest.TestCase):
         self.enterContext(self.cluster)
         for volume in "a", "b", "jobs", "killed", "models", "runs":
             self.cluster.create(volume)
+        self.cluster.create("batch", "--quota", str(QUOTA))
         self.put_shard(0)
         self.voters[0].cli("volume", "create", "data", "--origin", f"{self.cluster.server.root}/data")
         for node in self.caches:
@@ -171,6 +185,12 @@ class LiveUpgrade(unittest.TestCase):
                 if node in self.voters:
                     node.cli("wait", "--redundant")
                 self.wait_for_progress(threads)
+                self.check_quota()
+
+    def check_quota(self):
+        for node in self.caches:
+            node.cli("put", "-f", "batch", "-", "/fits", input=os.urandom(QUOTA // 4))
+            node.cli("put", "batch", "-", "/exceeds", input=os.urandom(QUOTA * 7 // 8), check=5)
 
     def published(self, volume, name):
         """Returns None for a missing file."""
@@ -210,7 +230,17 @@ class LiveUpgrade(unittest.TestCase):
             remora.wait_for("the abandoned file is not in lost+found", lambda: half in copies())
             self.assertTrue(self.published("killed", name) == PREVIOUS_CHECKPOINT)
 
+    def finish_runs(self):
+        for machine in self.machines:
+            for code, run in machine.runs_by_code.items():
+                name = f"{machine.node.name}-{code}"
+                self.assertIsNone(self.published("batch", name))
+                run.communicate(b"\n", timeout=remora.READY_S)
+                self.assertEqual(run.returncode, code, machine.node.tail())
+                self.assertEqual(self.published("batch", name), b"begun\nended\n" if code == 0 else None)
+
     def finish_programs(self):
+        self.finish_runs()
         self.finish_saves()
         self.unmount_abandoned_files()
         for machine in self.machines:

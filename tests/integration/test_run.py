@@ -184,6 +184,8 @@ class Running(unittest.TestCase):
                     api.call("node.commit_now")
             self.assertEqual((run.returncode, node.cli("ls", "v").stdout), (7, b""))
 
+            node.cli(*words, "exit 7", check=7)
+            self.assertEqual(node.cli("ls", "v").stdout, b"")
             node.cli(*words, f"echo 2 >>{place}/f")
             self.assertEqual(read(node, "/f"), b"1\n2\n")
 

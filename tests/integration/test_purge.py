@@ -349,14 +349,10 @@ class OnOneNode(remora.AloneTest):
         shutil.copytree(f"{node.data}/map", f"{node.data}/map.damaged-1")
         node.start().wait_cluster()
         self.assertIn("/quarantine/", found(node, edits["secret"])[0])
-        self.assertIn(b"quarantine", node.cli("purge", "-q", "v", "/secret", check=4).stdout)
+        self.assertIn(b"quarantine", node.cli("purge", "-q", "v", "/secret").stdout)
         self.assertEqual(found(node, tiny, edits["secret"]), [])
         self.assertTrue(found(node, edits["other"]))
-        self.assertIn(b"quarantine", node.cli("purge", "v", "--status", check=4).stdout)
-
-        for path in glob.glob(f"{node.data}/contents/quarantine/*"):
-            os.remove(path)
-        node.cli("purge", "v", "--status")
+        self.assertIn(b"quarantine", node.cli("purge", "v", "--status").stdout)
 
     def test_files_that_are_only_equal_stay(self):
         node = self.node

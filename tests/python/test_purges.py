@@ -21,16 +21,14 @@ def test_a_purge_needs_force_for_a_tag_and_is_confirmed(volume):
     assert volume.listdir("/") == []
 
 
-def test_a_quarantine_keeps_a_purge_incomplete(node, volume):
+def test_the_status_warns_of_a_quarantine(node, volume, caplog):
     with volume.batch_upload() as batch:
         batch.put_file(io.BytesIO(os.urandom(100)), "secret")
     unknown = pathlib.Path(node.data, "contents/quarantine/unknown")
     unknown.write_bytes(b"perhaps a copy")
     try:
         volume.purge("secret")
-        status = volume.purge_status(timeout=120)
+        assert volume.purge_status(timeout=120).complete
     finally:
         unknown.unlink()
-    [reason] = status.pending.values()
-    assert not status.complete and "contents/quarantine" in reason
-    assert volume.purge_status(timeout=120).complete
+    assert "contents/quarantine" in caplog.text

@@ -200,9 +200,7 @@ static enum gossip_survey_state judge_report(const struct gossip_survey *survey,
     }
     if (report->progress != GOSSIP_PURGE_DONE)
         return GOSSIP_SURVEY_ERASING;
-    if (report->copies_n > 0 || report->store.has_quarantine)
-        return GOSSIP_SURVEY_COPIES;
-    return GOSSIP_SURVEY_CONFIRMED;
+    return report->copies_n > 0 ? GOSSIP_SURVEY_COPIES : GOSSIP_SURVEY_CONFIRMED;
 }
 
 static void judge_node(const struct gossip_survey *survey, struct gossip_survey_node *node)

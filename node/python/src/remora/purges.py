@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import time
 from dataclasses import dataclass, field
 from pathlib import PurePosixPath
@@ -14,6 +15,8 @@ if TYPE_CHECKING:
     from .volume import Volume
 
 POLL_S = 1.0  # Each poll asks all nodes.
+
+_log = logging.getLogger("remora")
 
 
 @dataclass(frozen=True)
@@ -78,6 +81,9 @@ def purge_status(self: Volume, *, timeout: float = 0) -> PurgeStatus:
             break
         time.sleep(POLL_S)
 
+    for one in status["nodes"]:
+        if one["state"] == "confirmed" and one["reason"]:
+            _log.warning("%s: node %s has confirmed the purge, %s", self.name, one["node"], one["reason"])
     return PurgeStatus(
         complete=status["complete"],
         confirmed=[one["node"] for one in status["nodes"] if one["state"] == "confirmed"],

@@ -67,11 +67,11 @@ static const char *explain_state(const struct gossip_survey_node *node)
         return explain_offline(node);
     if (report == NULL)
         return "it has not answered";
-    if (node->state == GOSSIP_SURVEY_COPIES && report->copies_n > 0)
+    if (node->state == GOSSIP_SURVEY_COPIES)
         return "another volume, a newer commit or an uncommitted change has the data or the path; purge that "
                "too";
-    if (node->state == GOSSIP_SURVEY_COPIES)
-        return "contents/quarantine in its data directory has files that may contain the data; inspect and "
+    if (node->state == GOSSIP_SURVEY_CONFIRMED && report->store.has_quarantine)
+        return "except for its contents/quarantine, which has files of other or unknown paths; inspect and "
                "delete them";
     if (report->progress == GOSSIP_PURGE_WIPING && report->store.has_failed)
         return "it could not rewrite its files, and will try again; see wipe_failed in its log";

@@ -73,6 +73,16 @@ struct report {
     size_t n;
 };
 
+/* A node that has confirmed gives a reason only if it may still have the data. */
+static bool has_reservation(const struct cli_value *status)
+{
+    CLI_EACH (item, status, "nodes")
+        if (strcmp(cli_value_label(item, "state"), "confirmed") == 0 &&
+            cli_value_label(item, "reason")[0] != '\0')
+            return true;
+    return false;
+}
+
 static int report_volume(struct cli *cli, const char *volume, struct report *report)
 {
     struct cli_value *status = NULL;
@@ -82,7 +92,7 @@ static int report_volume(struct cli *cli, const char *volume, struct report *rep
         replica_pack_cstr(&report->pairs, volume);
         replica_buffer_append(&report->pairs, status->packed.data, status->packed.size);
         report->n++;
-    } else if (code == 0 && (!cli->quiet || !is_complete)) {
+    } else if (code == 0 && (!cli->quiet || !is_complete || has_reservation(status))) {
         print_purge_status(stdout, volume, status);
     }
     cli_value_destroy(&status);

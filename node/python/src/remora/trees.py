@@ -133,7 +133,7 @@ def copy_from(
     only the file data that they do not have.
 
     The call copies the source's latest commit, or what its `hold` shows. It raises Invalid if the source is a handle that has
-    changed these paths since. Changes in a mount need a commit first.
+    saved or removed one of these paths since. First close and commit any other changes of the sources and targets, also in mounts.
 
     With `delete`, `dst_path` becomes equal to the one source, and entries that the source lacks are deleted. The source's
     name is then appended only if `dst_path` ends in "/".

@@ -8,6 +8,8 @@ import re
 import shutil
 import sqlite3
 import subprocess
+import sys
+import time
 import unittest
 
 import remora
@@ -21,6 +23,15 @@ TIMER = "--background-commit", "3600"
 def append(path, data):
     with open(path, "ab") as file:
         file.write(data)
+
+
+def kill_during_saves(directory, names):
+    program = """if True:
+        import os, signal, sys
+        for path in sys.argv[1:]:
+            os.write(os.open(path, os.O_WRONLY | os.O_TRUNC), b"\\0step ")
+        os.kill(os.getpid(), signal.SIGKILL)"""
+    assert subprocess.run([sys.executable, "-c", program, *names], cwd=directory).returncode < 0
 
 
 def insert(path, name):
@@ -381,19 +392,124 @@ class Conflicts(TwoMounts):
                 self.assertCountEqual(self.voter.cli("cat", self.volume, f"/d/log-{seed}").stdout.split(), lines)
         self.assertEqual(glob.glob(f"{self.published()}/lost+found-*/d/*"), [])
 
-    def test_an_unfinished_save_through_a_hard_link_brings_no_old_data_back(self):
-        self.begin(lambda top: (write(f"{top}/last", b"\0step 100"), os.link(f"{top}/last", f"{top}/best")))
-        write(f"{self.a}/tmp", b"\0step 9000")
-        os.rename(f"{self.a}/tmp", f"{self.a}/last")
+    def begin_with_earlier_changes_of_linked_files(self):
+        """Each file has another history in the second mount, and then gets a later version in the first. Returns their names."""
+        def link(path):
+            os.link(path, f"{path}.best")
+
+        def save(path):
+            write(path, b"\0step 200")
+
+        def relink(path):
+            os.unlink(path)
+            os.link(f"{path}.best", path)
+
+        committed_link = {"idle": [], "saved": [save], "saved-often": [save] * 100, "touched": [os.utime], "relinked": [relink]}
+        new_link = {"linked": [link], "linked-touched": [link, os.utime], "linked-saved": [link, save], "saved-linked": [save, link]}
+        histories = committed_link | new_link
+
+        def prepare(top):
+            for name in histories:
+                write(f"{top}/{name}", b"\0step 100")
+            for name in committed_link:
+                link(f"{top}/{name}")
+
+        self.begin(prepare)
+        for name, history in histories.items():
+            for change in history:
+                change(f"{self.b}/{name}")
+        self.save_by_rename(histories, b"\0step 9000")
+        return list(histories)
+
+    def save_by_rename(self, names, data):
+        time.sleep(0.01)  # The times of writes are milliseconds.
+        for name in names:
+            write(f"{self.a}/tmp", data)
+            os.rename(f"{self.a}/tmp", f"{self.a}/{name}")
         self.commit(self.first)
 
-        with open(f"{self.b}/last", "wb", buffering=0) as file:
-            file.write(b"\0step ")
+    def assert_published(self, names, data):
+        top = self.published()
+        self.assertEqual({name: read(f"{top}/d/{name}") for name in names}, dict.fromkeys(names, data))
+
+    def test_an_unfinished_save_through_a_hard_link_brings_no_old_data_back(self):
+        names = self.begin_with_earlier_changes_of_linked_files()
+
+        with contextlib.ExitStack() as stack:
+            files = [stack.enter_context(open(f"{self.b}/{name}", "wb", buffering=0)) for name in names]
+            for file in files:
+                file.write(b"\0step ")
             self.commit(self.second)
-            self.assertEqual(read(self.published() + "/d/last"), b"\0step 9000")
-            file.write(b"9100")
-        self.second.cli("commit", self.b)
-        self.assertEqual(read(self.published() + "/d/last"), b"\0step 9100")
+            self.assert_published(names, b"\0step 9000")
+            for file in files:
+                file.write(b"9100")
+
+        self.commit(self.second)
+        self.assert_published(names, b"\0step 9100")
+
+    def test_a_killed_save_through_a_hard_link_brings_no_old_data_back(self):
+        names = self.begin_with_earlier_changes_of_linked_files()
+        kill_during_saves(self.b, names)
+
+        self.commit(self.second)
+        self.assert_published(names, b"\0step 9000")
+        self.second.cli("umount", os.path.dirname(self.b), check=None)
+        self.second.cli("ls", self.volume)
+        self.assert_published(names, b"\0step 9000")
+
+    def test_a_killed_save_through_a_hard_link_leaves_the_finished_one_before_it(self):
+        self.begin(lambda top: (write(f"{top}/last", b"\0step 100"), os.link(f"{top}/last", f"{top}/best")))
+        write(f"{self.b}/last", b"\0step 200")
+        kill_during_saves(self.b, ["last"])
+
+        self.second.cli("umount", os.path.dirname(self.b), check=None)
+        self.assert_published(["last", "best"], b"\0step 200")
+
+    def test_saves_through_hard_links_move_with_a_large_directory(self):
+        def prepare(top):
+            os.mkdir(f"{top}/new")
+            os.mkdir(f"{top}/run")
+            for name in "run/last", "new/last", "new/killed", *(f"new/{number}" for number in range(2500)):
+                write(f"{top}/{name}", b"\0step 100")
+            os.link(f"{top}/new/last", f"{top}/best")
+            os.link(f"{top}/new/killed", f"{top}/other")
+
+        self.begin(prepare)
+        kill_during_saves(self.b, ["new/killed"])
+        write(f"{self.b}/new/last", b"\0step 200")
+        with open(f"{self.b}/new/last", "wb", buffering=0) as last, open(f"{self.b}/new/first", "wb", buffering=0) as first:
+            last.write(b"\0step ")
+            first.write(b"\0step ")
+            subprocess.run("ln new/first new/second && rm -r run && mv new run", shell=True, cwd=self.b, check=True)
+            self.commit(self.second)
+            self.assert_published(["run/last", "best"], b"\0step 200")
+            self.assertFalse({"first", "second"} & set(os.listdir(self.published() + "/d/run")))
+            last.write(b"300")
+            first.write(b"300")
+
+        os.rename(f"{self.b}/run", f"{self.b}/new")
+        self.second.cli("umount", os.path.dirname(self.b), check=None)
+        self.assert_published(["new/last", "best", "new/first", "new/second"], b"\0step 300")
+        self.assert_published(["new/killed", "other"], b"\0step 100")
+
+    def test_a_first_hard_link_during_a_save_brings_no_old_data_back(self):
+        names = "committed", "saved"
+        self.begin(lambda top: [write(f"{top}/{name}", b"\0step 100") for name in names])
+        write(f"{self.b}/saved", b"\0step 200")
+        self.save_by_rename(names, b"\0step 9000")
+
+        with contextlib.ExitStack() as stack:
+            files = [stack.enter_context(open(f"{self.b}/{name}", "wb", buffering=0)) for name in names]
+            for file in files:
+                file.write(b"\0step ")
+                subprocess.run(["ln", file.name, f"{file.name}.best"], check=True)
+            self.commit(self.second)
+            self.assert_published(names, b"\0step 9000")
+            for file in files:
+                file.write(b"9100")
+
+        self.commit(self.second)
+        self.assert_published(names, b"\0step 9100")
 
     def test_status_names_the_hard_link_through_which_a_lost_version_was_saved(self):
         self.begin(lambda top: (write(f"{top}/last", b"step 100"), os.link(f"{top}/last", f"{top}/best")))

@@ -306,6 +306,12 @@ static inline bool view_record_is_draft(const struct view_record *record)
     return record->entry.kind == REPLICA_KIND_FILE && record->entry.blob.kind == REPLICA_BLOB_DRAFT;
 }
 
+static inline bool view_record_is_link_of(const struct view_record *record, const struct replica_id *object)
+{
+    return !record->tombstone && record->entry.kind == REPLICA_KIND_LINK &&
+           replica_id_equal(&record->entry.object, object);
+}
+
 /* Whether the records of that generation are certainly in no commit yet. */
 bool view_record_is_uncommitted(const struct replica_view *view, uint64_t generation);
 void view_record_init(struct view_record *record);
@@ -375,6 +381,9 @@ void view_links_forget(const struct replica_view *view);
 /* Adds the whole paths that this view has made names of the object, but at which its commits may have left another writer's file. */
 int view_links_list_detachable(struct replica_view *view, const struct replica_id *object,
                                struct replica_path_set *names);
+/* Adds the whole paths whose records in the newest generation make them names of the object. */
+int view_links_list_newest(struct replica_view *view, const struct replica_id *object,
+                           struct replica_path_set *names);
 /* Adds its names inside the view's sub-path, relative to that. Errors: also LIMIT. */
 int view_links_list(struct replica_view *view, const struct replica_id *object,
                     struct replica_path_set *names);

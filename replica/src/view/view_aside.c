@@ -9,6 +9,7 @@
 #include "view/view_aside.h"
 #include "view/view_revert.h"
 #include "view/view_undo.h"
+#include "view/view_unfinished.h"
 
 #include "replica/mutant.h"
 
@@ -19,6 +20,7 @@
 struct aside_file {
     struct replica_link link;
     struct replica_version version;
+    bool was_unfinished; /* Only chosen files have this. */
     size_t size;
     char text[];
 };
@@ -302,6 +304,15 @@ int replica_view_aside_move(struct replica_view *view, struct replica_path direc
 
 /* Chosen files */
 
+static int is_unfinished(struct replica_view *view, struct replica_path path, bool *ret_is)
+{
+    char text[REPLICA_PATH_MAX + 1];
+    struct replica_target_name name;
+
+    const int rv = view_unfinished_find_target(view, path, text, &name);
+    return rv != 0 ? rv : view_unfinished_is_at(view, &name, ret_is);
+}
+
 static int collect_chosen(struct aside_files *files, struct replica_path path)
 {
     struct replica_version version = {0};
@@ -327,11 +338,28 @@ static int check_unused(struct replica_view *view, struct replica_path directory
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
+/* Another name of the same file may have been reverted already. If that has undone an unfinished save, the file now shows the
+ * finished one before it, which must stay. */
+static int revert_once(struct replica_view *view, const struct aside_file *file, struct replica_kv_batch *log)
+{
+    const struct replica_path path = {file->text, file->size};
+    bool is_unfinished_now = false;
+
+    int rv = is_unfinished(view, path, &is_unfinished_now);
+    if (rv == 0 && is_unfinished_now == file->was_unfinished)
+        rv = view_revert_file(view, path, log);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Each copy is made first, so that a failure loses nothing. */
 static int move_chosen(const struct aside_files *files, struct replica_path directory,
                        struct replica_kv_batch *log, size_t *n)
 {
     int rv = check_unused(files->view, directory);
+    REPLICA_LIST_EACH (struct aside_file, file, &files->list, link)
+        if (rv == 0)
+            rv = is_unfinished(files->view, (struct replica_path){file->text, file->size},
+                               &file->was_unfinished);
     if (rv == 0)
         rv = put_directory(files, directory, log);
     if (rv != 0)
@@ -339,12 +367,9 @@ static int move_chosen(const struct aside_files *files, struct replica_path dire
 
     REPLICA_LIST_EACH (struct aside_file, file, &files->list, link) {
         rv = keep_file(files->view, directory, file, log, n);
+        if (rv == 0)
+            rv = revert_once(files->view, file, log);
         if (rv != 0)
-            return rv;
-
-        /* Another name of the same file may have been reverted already. */
-        rv = view_revert_file(files->view, (struct replica_path){file->text, file->size}, log);
-        if (rv != 0 && rv != REPLICA_E_NOTFOUND)
             return rv;
     }
     return 0;

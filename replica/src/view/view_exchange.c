@@ -105,9 +105,10 @@ static int exchange_whole(struct replica_view *view, const struct side *a, const
 static int exchange_files(struct replica_view *view, const struct side *a, const struct side *b,
                           struct replica_kv_batch *log)
 {
+    const struct replica_target_name name = view_name_of(b->full);
     bool is_unfinished;
 
-    const int rv = view_unfinished_is_at(view, b->full, &is_unfinished);
+    const int rv = view_unfinished_is_at(view, &name, &is_unfinished);
     if (rv != 0)
         return rv;
 

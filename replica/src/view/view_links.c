@@ -70,8 +70,7 @@ static int count_above(void *context, const struct replica_target_name *name)
     int rv;
     view_record_init(&record);
     rv = view_record_find(count->view, name, &record);
-    if (rv == 0 && !record.tombstone && record.derived == count->derived &&
-        record.entry.kind == REPLICA_KIND_LINK && replica_id_equal(&record.entry.object, count->object))
+    if (rv == 0 && record.derived == count->derived && view_record_is_link_of(&record, count->object))
         add_name(count, name->path);
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -111,8 +110,7 @@ static int add_if_detachable(void *context, const struct replica_target_name *na
     struct view_record record = {0};
 
     int rv = view_record_find(view, name, &record);
-    const bool is_name = rv == 0 && !record.tombstone && record.entry.kind == REPLICA_KIND_LINK &&
-                         replica_id_equal(&record.entry.object, count->object);
+    const bool is_name = rv == 0 && view_record_is_link_of(&record, count->object);
     if (is_name && record.generation < view->generations.dirty_low &&
         (view_record_is_frozen(view, record.generation) || view_diverged_may_have(view, name)))
         rv = replica_path_set_add(count->names, name->path);
@@ -129,6 +127,27 @@ int view_links_list_detachable(struct replica_view *view, const struct replica_i
     if (!view->has_diverged && view->info.commit == REPLICA_COMMIT_NONE)
         return 0;
     return scan_overlay(&count, add_if_detachable, &count);
+}
+
+static int add_if_newest(void *context, const struct replica_target_name *name)
+{
+    const struct count *count = context;
+    struct view_record record = {0};
+
+    int rv = view_record_find(count->view, name, &record);
+    if (rv == 0 && record.generation == count->view->generations.newest &&
+        view_record_is_link_of(&record, count->object))
+        rv = replica_path_set_add(count->names, name->path);
+
+    view_record_close(&record);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int view_links_list_newest(struct replica_view *view, const struct replica_id *object,
+                           struct replica_path_set *names)
+{
+    struct count count = {.view = view, .object = object, .names = names};
+    return scan_overlay(&count, add_if_newest, &count);
 }
 
 /* Names that came with directories which were moved whole. Wherever a name of the object ever was, the view's

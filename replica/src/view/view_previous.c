@@ -30,6 +30,33 @@ static bool is_finished_version(const struct replica_view *view, const struct vi
     return !is_draft || newest->tombstone || blob->draft != newest->entry.blob.draft;
 }
 
+/* The generation of the first record of the object's unfinished save. Errors: NOTFOUND (the object is clean). */
+static int find_save_generation(struct replica_view *view, const struct replica_id *object,
+                                uint64_t *ret_generation)
+{
+    const struct replica_target_name name = {.target = REPLICA_TARGET_OBJECT, .object = *object};
+    const uint64_t floor = view->generations.dirty_low - 1;
+    struct view_record newest = {0}, older = {0};
+    struct map_key overlay;
+
+    view_record_key(view, &name, &overlay);
+    const int found = view_record_newest(view, &overlay, floor, view->generations.newest, &newest);
+    uint64_t first = newest.generation;
+
+    int rv = found;
+    while (rv == 0) {
+        rv = view_record_newest(view, &overlay, floor, first - 1, &older);
+        if (rv != 0 || is_finished_version(view, &newest, &older))
+            break;
+        first = older.generation;
+    }
+
+    view_record_close(&older);
+    view_record_close(&newest);
+    *ret_generation = first;
+    return found == 0 && rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 static struct view_graft *graft_over(struct replica_view *view, const struct replica_target_name *name)
 {
     struct replica_path directory, last;
@@ -48,18 +75,29 @@ static int find_beneath(struct replica_view *view, const struct replica_target_n
 {
     struct view_graft *graft = graft_over(view, name);
     const uint64_t floor = graft != NULL ? graft->generation - 1 : view->generations.floor;
+    uint64_t save_generation = 0;
     struct map_key overlay;
     int rv;
     assert(!newest->derived);
     assert(newest->generation >= view->generations.dirty_low);
+
+    /* A link has no mark. Its records are unfinished from the generation in which the save of its object began. */
+    if (!newest->tombstone && newest->entry.kind == REPLICA_KIND_LINK) {
+        rv = find_save_generation(view, &newest->entry.object, &save_generation);
+        assert(rv != REPLICA_E_NOTFOUND);
+        if (rv != 0)
+            return rv;
+    }
 
     view_record_key(view, name, &overlay);
     for (uint64_t high = newest->generation;
          (rv = view_record_newest(view, &overlay, floor, high, ret_record)) == 0;
          high = ret_record->generation - 1) {
         const bool is_older = ret_record->generation < newest->generation;
+        const bool is_finished_link = ret_record->generation < save_generation &&
+                                      view_record_is_link_of(ret_record, &newest->entry.object);
         if (ret_record->generation < view->generations.dirty_low ||
-            (is_older && is_finished_version(view, newest, ret_record)))
+            (is_older && (is_finished_link || is_finished_version(view, newest, ret_record))))
             return 0;
 
         if (log != NULL) {
@@ -202,6 +240,28 @@ int view_previous_find_object(const struct view_change *change, struct replica_i
     return rv;
 }
 
+int view_previous_is_repeated(struct replica_view *view, const struct replica_target_name *name,
+                              const struct replica_id *object, bool *ret_is)
+{
+    struct view_change change = {.view = view, .name = *name};
+    struct replica_id previous;
+    uint64_t save_generation;
+
+    *ret_is = false;
+    int rv = view_change_read(&change);
+    if (rv == 0 && change.oldest == 0)
+        rv = REPLICA_E_NOTFOUND;
+    if (rv == 0)
+        rv = find_save_generation(view, object, &save_generation);
+    if (rv == 0 && change.newest.generation >= save_generation) {
+        rv = view_previous_find_object(&change, &previous);
+        *ret_is = rv == 0 && replica_id_equal(&previous, object);
+    }
+
+    view_change_close(&change);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 /* Replaces a dirty record by the same with another version. */
 static int replace_version(struct replica_view *view, const struct replica_target_name *name,
                            const struct view_record *record, const struct replica_version *version,
@@ -307,7 +367,12 @@ struct moved_file {
     struct replica_version previous;
     bool has_previous;
     struct replica_target_name name;
-    char text[];
+
+    /* Only for a file that moves into an object, at its first hard link */
+    struct replica_path first_name;
+    struct entry_intent previous_intent; /* what the first name would have without the unfinished save */
+
+    char text[]; /* of `name` or `first_name` */
 };
 
 static void free_moved(struct moved_file *file)
@@ -316,28 +381,54 @@ static void free_moved(struct moved_file *file)
     free(file);
 }
 
+/* The intent of the finished version beneath `newest`. If that is committed, a link to it only edits the name. */
+static int find_previous_intent(struct replica_view *view, const struct replica_target_name *name,
+                                const struct view_record *newest, struct entry_intent *ret_intent)
+{
+    struct view_record beneath = {0};
+
+    const int rv = find_beneath(view, name, newest, NULL, &beneath);
+    if (rv == 0 && is_dirty_version(view, &beneath) && !beneath.derived) {
+        *ret_intent = beneath.trace.intent;
+    } else {
+        *ret_intent = newest->trace.intent;
+        ret_intent->kind = ENTRY_EDIT;
+        ret_intent->is_own = rv == 0 && beneath.trace.intent.is_own;
+    }
+
+    view_record_close(&beneath);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 int view_previous_note_move(struct replica_view *view, const struct replica_target_name *from,
                             const struct view_record *source, const struct replica_target_name *to,
                             uint64_t generation)
 {
     assert(view_unfinished_is_marked(view, source));
 
-    struct moved_file *file = calloc(1, sizeof *file + to->path.size + 1);
+    const bool is_first_link = to->target == REPLICA_TARGET_OBJECT;
+    const struct replica_path path = is_first_link ? from->path : to->path;
+
+    struct moved_file *file = calloc(1, sizeof *file + path.size + 1);
     if (file == NULL)
         return REPLICA_E_NOMEM;
 
-    const int rv = find_previous(view, from, source, &file->previous);
+    int rv = find_previous(view, from, source, &file->previous);
+    file->has_previous = rv == 0 && !REPLICA_MUTANT(UNFINISHED_MOVES_ALONE);
+    if (rv == 0 && is_first_link)
+        rv = find_previous_intent(view, from, source, &file->previous_intent);
     if (rv != 0 && rv != REPLICA_E_NOTFOUND) {
         free_moved(file);
         return rv;
     }
 
-    file->has_previous = rv == 0 && !REPLICA_MUTANT(UNFINISHED_MOVES_ALONE);
     file->generation = generation;
     file->name = *to;
-    file->name.path.text = file->text;
-    if (to->path.size > 0)
-        memcpy(file->text, to->path.text, to->path.size);
+    memcpy(file->text, path.text, path.size);
+    if (is_first_link)
+        file->first_name = (struct replica_path){file->text, path.size};
+    else
+        file->name.path.text = file->text;
 
     /* A move that has begun again repeats its files, and the latest note counts. */
     replica_list_prepend(&view->moved_files, &file->link);
@@ -405,14 +496,43 @@ static int split_moved(struct replica_view *view, struct moved_file *file, struc
     return view_record_write(view, &file->name, record, log);
 }
 
+/* The file's first name has become a link, and still has the intent of the unfinished save. With that intent, a commit of the previous
+ * version would replace another writer's later file. So the name gets two records too, as if the link had come before the save. */
+static int split_first_name(struct replica_view *view, const struct moved_file *file,
+                            struct replica_kv_batch *log)
+{
+    const struct replica_target_name name = view_name_of(file->first_name);
+    struct view_record record = {0};
+
+    int rv = view_record_find(view, &name, &record);
+    if (rv == 0 && record.generation == file->generation) {
+        struct view_record previous = record;
+
+        previous.trace.intent = file->previous_intent;
+        rv = view_record_write(view, &name, &previous, log);
+        if (rv == 0)
+            rv = put_above(view, &name, &record, file->generation, log);
+    }
+
+    view_record_close(&record);
+    return rv;
+}
+
 static int split_if_arrived(struct replica_view *view, struct moved_file *file, struct replica_kv_batch *log)
 {
     struct view_record record = {0};
 
     /* The note may be that of a move which was given up. */
     int rv = view_record_find(view, &file->name, &record);
-    if (rv == 0 && record.generation == file->generation && view_unfinished_is_marked(view, &record))
+    const bool has_arrived =
+        rv == 0 && record.generation == file->generation && view_unfinished_is_marked(view, &record);
+    if (has_arrived)
         rv = split_moved(view, file, &record, log);
+
+    /* A shared view commits the link at once, and only onto the latest version. */
+    const bool is_shared = (view->info.options.flags & REPLICA_VIEW_SHARED) != 0;
+    if (rv == 0 && has_arrived && file->first_name.size > 0 && file->has_previous && !is_shared)
+        rv = split_first_name(view, file, log);
 
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;

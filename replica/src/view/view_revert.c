@@ -238,8 +238,12 @@ static int revert_records(const struct revert *revert, struct replica_kv_batch *
     const struct replica_target_name target =
         is_linked(&revert->shown) ? object_name(&revert->shown) : revert->name;
 
+    int rv = is_linked(&revert->shown) ? view_withhold_uncover_names(revert->view, &target, log) : 0;
+    if (rv != 0)
+        return rv;
+
     /* The save before an unfinished one may be complete, and still wait for its commit. */
-    const int rv = view_withhold_uncover_finished(revert->view, &target, log);
+    rv = view_withhold_uncover_finished(revert->view, &target, log);
     if (rv != REPLICA_E_NOTFOUND)
         return rv;
 

@@ -3,7 +3,6 @@
 
 #include "replica/error.h"
 #include "replica/mutant.h"
-#include "view/view_trace.h"
 
 #include <assert.h>
 
@@ -230,84 +229,6 @@ int replica_view_unfinished_mark(struct replica_view *view, struct replica_path 
     return rv;
 }
 
-/* Finished versions */
-
-/* Between two commits. After each, a file that is opened again needs another draft on top of its last one. */
-#define FINISHED_GENERATIONS_MAX 64
-
-/* In a shared view, each close commits its file. Without a timer, the kept versions would only fill the disk. */
-bool replica_view_unfinished_keeps_finished(const struct replica_view *view)
-{
-    return (view->info.options.flags & (REPLICA_VIEW_AUTO | REPLICA_VIEW_SHARED)) == REPLICA_VIEW_AUTO;
-}
-
-/* Puts the record in the place of the version that was kept for the previous rewrite. Errors: NOTFOUND (there
- * is none, or something else depends on the order of the generations). */
-static int replace_kept(struct replica_view *view, struct draft_record *draft, struct replica_kv_batch *log)
-{
-    struct view_record *newest = &draft->record;
-    struct view_record kept = {0};
-    struct map_key key;
-
-    if (view->grafts_n > 0 || view->generations.stage != 0 || replica_view_leftover_exists(view))
-        return REPLICA_E_NOTFOUND;
-
-    view_record_key(view, &draft->name, &key);
-    int rv = view_record_newest(view, &key, view->generations.dirty_low - 1, newest->generation - 1, &kept);
-    if (rv == 0 && (!is_dirty_file(view, &kept) || newest->base_generation == kept.generation))
-        rv = REPLICA_E_NOTFOUND;
-
-    if (rv == 0) {
-        view_index(view, &key, kept.generation, &kept.entry, false, log);
-        view_record_delete(view, &draft->name, newest, log);
-        view->info.dirty -= view->info.dirty > 1; /* The number may be an estimate. */
-        newest->generation = kept.generation;
-        newest->trace.since = view_trace_earlier(newest->trace.since, kept.trace.since);
-        rv = view_record_write(view, &draft->name, newest, log);
-    }
-
-    view_record_close(&kept);
-    return rv;
-}
-
-void view_unfinished_begin_generation(struct replica_view *view, struct replica_kv_batch *log)
-{
-    if (view->finished_generations >= FINISHED_GENERATIONS_MAX)
-        return;
-
-    view->finished_generations++;
-    view_generation_begin(view, 1);
-    view_save(view, log);
-}
-
-/* A generation has one record for each target, so the finished version has to lie in an earlier one. */
-static int move_below(struct replica_view *view, struct draft_record *draft, struct replica_kv_batch *log)
-{
-    const int rv = replace_kept(view, draft, log);
-    if (rv != REPLICA_E_NOTFOUND)
-        return rv;
-
-    view_unfinished_begin_generation(view, log);
-    return 0;
-}
-
-int replica_view_unfinished_keep_finished(struct replica_view *view, struct replica_path path,
-                                          struct replica_kv_batch *log)
-{
-    struct draft_record draft;
-    if (!replica_view_unfinished_keeps_finished(view) || REPLICA_MUTANT(UNFINISHED_DESTROYS_FINISHED))
-        return 0;
-
-    int rv = find_record(view, path, &draft);
-    const bool is_finished =
-        rv == 0 && is_dirty_file(view, &draft.record) && !view_unfinished_is_marked(view, &draft.record);
-    if (is_finished && draft.record.generation == view->generations.newest)
-        rv = move_below(view, &draft, log);
-
-    view_record_close(&draft.record);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
-}
-
 /* Finding the unfinished files */
 
 typedef int (*visit_unfinished_fn)(struct replica_view *view, const struct replica_target_name *name,
@@ -347,12 +268,11 @@ static int each_unfinished(struct replica_view *view, visit_unfinished_fn visit,
     return replica_scan_end(&scan);
 }
 
-int view_unfinished_is_at(struct replica_view *view, struct replica_path full, bool *ret_is)
+int view_unfinished_is_at(struct replica_view *view, const struct replica_target_name *name, bool *ret_is)
 {
-    const struct replica_target_name name = view_name_of(full);
     struct view_record record = {0};
 
-    const int rv = view_record_find(view, &name, &record);
+    const int rv = view_record_find(view, name, &record);
     *ret_is = rv == 0 && view_unfinished_is_marked(view, &record);
     view_record_close(&record);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
@@ -363,12 +283,37 @@ struct search {
     bool is_found;
 };
 
+static int note_if_linked_below(struct replica_view *view, const struct replica_id *object,
+                                struct search *search)
+{
+    struct replica_path_set names = {0};
+
+    int rv = view_links_list(view, object, &names);
+    for (size_t i = 0; i < names.n && rv == 0; i++) {
+        char text[REPLICA_PATH_MAX + 1];
+        struct replica_path full;
+
+        rv = replica_path_join(view->info.options.sub, replica_path_set_at(&names, i), text, &full);
+        if (rv == 0 && replica_path_is_below(full, search->directory))
+            search->is_found = true;
+    }
+
+    replica_path_set_close(&names);
+    if (rv != REPLICA_E_LIMIT)
+        return rv;
+
+    /* A file that has too many names to list may have one there. */
+    search->is_found = true;
+    return 0;
+}
+
 static int note_if_below(struct replica_view *view, const struct replica_target_name *name, void *context)
 {
     struct search *search = context;
-    (void)view;
 
-    if (name->target == REPLICA_TARGET_PATH && replica_path_is_below(name->path, search->directory))
+    if (name->target == REPLICA_TARGET_OBJECT)
+        return note_if_linked_below(view, &name->object, search);
+    if (replica_path_is_below(name->path, search->directory))
         search->is_found = true;
     return 0;
 }

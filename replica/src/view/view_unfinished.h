@@ -18,14 +18,16 @@ int view_unfinished_find_target(struct replica_view *view, struct replica_path p
 /* The reverse. The path points into `name` or `text`. Errors: also NOTFOUND. */
 int view_unfinished_find_path(struct replica_view *view, const struct replica_target_name *name,
                               char text[REPLICA_PATH_MAX + 1], struct replica_path *ret_path);
-/* Whether the file at a whole path has a mark. */
-int view_unfinished_is_at(struct replica_view *view, struct replica_path full, bool *ret_is);
+/* Whether the target's newest record has a mark. */
+int view_unfinished_is_at(struct replica_view *view, const struct replica_target_name *name, bool *ret_is);
 /* Whether an unfinished or abandoned file lies below a directory (whole). */
 int view_unfinished_is_below(struct replica_view *view, struct replica_path directory, bool *ret_is);
 
 /* Asks the hook, if there is one. `writers` starts zeroed, and the caller closes its files in any case. */
 int view_unfinished_find_writers(struct replica_view *view, enum replica_commit_cause cause,
                                  struct replica_kv_batch *log, struct replica_view_writers *writers);
+
+/* view_finished.c */
 
 /* Later changes leave the present records beneath them, unless that has been done too often since the last commit. */
 void view_unfinished_begin_generation(struct replica_view *view, struct replica_kv_batch *log);
@@ -83,7 +85,7 @@ struct view_quota_removals {
 };
 struct view_quota_removals view_quota_weigh_removals(struct replica_view *view);
 
-/* view_previous.c. A change must have an unfinished file or a trailing removal as its newest record. */
+/* view_previous.c. A change must have an unfinished file, a link of one or a trailing removal as its newest record. */
 
 /* Whether the next commit can show nothing in the file's place, and whether it would show an uncommitted version. */
 int view_previous_is_missing(const struct view_change *change, bool *ret_is);
@@ -94,6 +96,9 @@ int view_previous_has_data(const struct view_change *change, bool *ret_has);
 int view_previous_is_empty(const struct view_change *change, bool *ret_is);
 /* The object that the name was a link of. Errors: also NOTFOUND. */
 int view_previous_find_object(const struct view_change *change, struct replica_id *ret_object);
+/* Whether the name was a link of that unfinished object before its save began, and the save has repeated it. */
+int view_previous_is_repeated(struct replica_view *view, const struct replica_target_name *name,
+                              const struct replica_id *object, bool *ret_is);
 /* Moves the change into the newest generation, which must have been begun for that. The previous version stays. */
 int view_previous_leave_out(struct view_change *change);
 /* Forgets such a change, so that the view shows the previous version. */
@@ -147,6 +152,9 @@ int view_removals_undo(struct replica_view *view, const struct replica_path_set 
 /* Freezes all dirty records but those of the files, and of the trailing removals. Errors: also NOTFOUND. */
 int view_withhold_freeze(struct replica_view *view, const struct replica_path_set *files, bool has_removals,
                          const struct replica_id *commit, uint64_t time_ms, struct replica_kv_batch *log);
+/* Forgets the records with which the object's unfinished save has repeated its names. The object must still have its own. */
+int view_withhold_uncover_names(struct replica_view *view, const struct replica_target_name *object,
+                                struct replica_kv_batch *log);
 /* Forgets the marked records, so that the finished version beneath them is back. Errors: also NOTFOUND (the target
  * has no such dirty records, or another version has been committed since). */
 int view_withhold_uncover_finished(struct replica_view *view, const struct replica_target_name *name,

@@ -6,6 +6,8 @@
 #include "replica/mutant.h"
 #include "view/view_split.h"
 
+#include <assert.h>
+
 struct withholding {
     const struct replica_path_set *files;
     bool has_removals;
@@ -41,55 +43,59 @@ static int withhold_name(struct replica_view *view, const struct replica_target_
 
 /* Files */
 
-/* A save repeats the names of its file. Without the new data, they would replace another writer's file by the old data. */
-static int withhold_if_repeated(struct view_split *split, const struct replica_target_name *name,
-                                const struct replica_id *object)
+typedef int (*name_visit_fn)(struct replica_view *view, const struct replica_target_name *name,
+                             void *context);
+
+/* A name that has come with a directory which was moved whole has no record of its own. Its older records are those of other files. */
+static int has_own_record(struct replica_view *view, const struct replica_target_name *name, bool *ret_has)
 {
-    struct view_change change;
-    struct replica_id previous;
+    struct view_record shown = {0};
 
-    int rv = open_change(split, name, &change);
-    if (rv == 0)
-        rv = view_previous_find_object(&change, &previous);
-    if (rv == 0 && replica_id_equal(&previous, object))
-        rv = view_split_leave(split, &change, view_previous_leave_out);
-
-    view_change_close(&change);
+    const int rv = view_record_find(view, name, &shown);
+    *ret_has = rv == 0 && !shown.derived;
+    view_record_close(&shown);
     return rv == REPLICA_E_NOTFOUND ? 0 : rv;
 }
 
-/* All names of a new file with hard links wait, because they would lead to an object that other nodes do not have. */
-static int withhold_links(struct view_split *split, const struct view_change *change)
+/* Visits the names of an unfinished object: all of them, or only those that its save has repeated. */
+static int each_name(const struct view_change *change, bool is_all, name_visit_fn visit, void *context)
 {
-    const struct replica_path sub = split->view->info.options.sub;
+    struct replica_view *view = change->view;
     struct replica_path_set names = {0};
-    bool is_new = false, has_finished = false;
+    assert(change->name.target == REPLICA_TARGET_OBJECT);
 
-    int rv = view_previous_is_missing(change, &is_new);
-    if (rv == 0 && !is_new)
-        rv = view_previous_is_uncommitted(change, &has_finished);
-
-    /* The names go with a finished save that this commit takes. */
-    if (rv == 0 && !has_finished)
-        rv = view_links_list(split->view, &change->name.object, &names);
+    int rv = view_links_list(view, &change->name.object, &names);
 
     /* A file that has too many names to list must still be withheld. */
-    if (rv == REPLICA_E_TOOBIG && !is_new)
+    if (rv == REPLICA_E_LIMIT && !is_all)
         rv = 0;
 
     for (size_t i = 0; i < names.n && rv == 0; i++) {
         char text[REPLICA_PATH_MAX + 1];
         struct replica_target_name name = {.target = REPLICA_TARGET_PATH};
+        bool is_chosen = false;
 
-        rv = replica_path_join(sub, replica_path_set_at(&names, i), text, &name.path);
-        if (rv == 0 && is_new)
-            rv = withhold_name(split->view, &name, split);
-        else if (rv == 0)
-            rv = withhold_if_repeated(split, &name, &change->name.object);
+        rv = replica_path_join(view->info.options.sub, replica_path_set_at(&names, i), text, &name.path);
+        if (rv == 0)
+            rv = has_own_record(view, &name, &is_chosen);
+        if (rv == 0 && is_chosen && !is_all)
+            rv = view_previous_is_repeated(view, &name, &change->name.object, &is_chosen);
+        if (rv == 0 && is_chosen)
+            rv = visit(view, &name, context);
     }
 
     replica_path_set_close(&names);
     return rv;
+}
+
+/* A save repeats the names of its file. Without the new data, they would replace another writer's file by the old data.
+ * All names of a new file wait, because they would lead to an object that other nodes do not have. */
+static int withhold_links(struct view_split *split, const struct view_change *change)
+{
+    bool is_new = false;
+
+    const int rv = view_previous_is_missing(change, &is_new);
+    return rv != 0 ? rv : each_name(change, is_new, withhold_name, split);
 }
 
 /* The file replaces the last name of a link object. Other nodes keep that name, so they must keep its object. */
@@ -142,6 +148,24 @@ static int withhold_file(struct view_split *split, struct replica_path path)
 
     view_change_close(&change);
     return rv == REPLICA_E_NOTFOUND || rv == REPLICA_E_TOOBIG ? 0 : rv;
+}
+
+static int uncover_name(struct replica_view *view, const struct replica_target_name *name, void *log)
+{
+    return view_previous_uncover(view, name, log);
+}
+
+int view_withhold_uncover_names(struct replica_view *view, const struct replica_target_name *object,
+                                struct replica_kv_batch *log)
+{
+    struct view_change change = {.view = view, .name = *object};
+
+    int rv = view_change_read(&change);
+    if (rv == 0 && change.oldest != 0 && view_unfinished_is_marked(view, &change.newest))
+        rv = each_name(&change, false /* is_all */, uncover_name, log);
+
+    view_change_close(&change);
+    return rv;
 }
 
 int view_withhold_uncover_finished(struct replica_view *view, const struct replica_target_name *name,

@@ -42,6 +42,27 @@ class Pending(unittest.TestCase):
         self.assertEqual(self.warnings("volume", "clone", self.volume, f"{self.volume}-clone"), [])
         self.assertEqual(self.cat(f"{self.volume}-clone"), b"newer")
 
+    def test_copies_have_the_finished_changes(self):
+        self.mount()
+        self.assertEqual(self.warnings("cp", self.volume, "/model", "/best"), [])
+        self.assertEqual(self.cat(self.volume, "/best"), b"new")
+
+        script = f"""if True:
+            import pathlib, remora
+            volume = remora.Volume.from_name("{self.volume}", socket="{self.node.socket}")
+            pathlib.Path("{self.top}/model").write_bytes(b"second")
+            volume.copy_files(["model"], "second")
+            pathlib.Path("{self.top}/model").write_bytes(b"third")
+            volume.copy_from("{self.volume}", "/model", "third")"""
+        subprocess.run([sys.executable, "-P", "-c", script], env={**os.environ, "PYTHONPATH": PACKAGE}, check=True)
+        self.assertEqual([self.cat(self.volume, path) for path in ("/second", "/third")], [b"second", b"third"])
+
+        with open(f"{self.top}/model", "wb", buffering=0) as file:
+            file.write(b"\0half")
+            (warning,) = self.warnings("cp", self.volume, "/model", "/best")
+        self.assertIn(f"the copy lacks 1 uncommitted change in {self.top} (model)", warning)
+        self.assertEqual(self.cat(self.volume, "/best"), b"third")
+
     def test_a_snapshot_of_a_version_commits_nothing(self):
         self.mount()
         self.node.cli("tag", self.volume, "v1")

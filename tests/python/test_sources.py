@@ -78,6 +78,40 @@ def test_copy_from_never_takes_an_older_version_than_its_handle_shows(volume):
     assert texts(volume) == {"d/last": "new", "best": "new", "previous": "old", "different": "text"}
 
 
+@pytest.mark.parametrize("act", [
+    lambda volume: volume.copy_from(volume.name, "new/best", "d/best"),
+    lambda volume: volume.copy_from(volume.name, "new/best", "/d/"),
+    lambda volume: volume.copy_from(volume.name, "new/.", "d", recursive=True),
+    lambda volume: volume.copy_from(volume.name, "other", "d", recursive=True, delete=True),
+    lambda volume: volume.restore("v1"),
+    lambda volume: volume.restore("v1", "d/best"),
+], ids=["file", "inside", "merge", "delete", "restore", "restore-file"])
+def test_no_copy_is_undone_by_an_earlier_draft_of_its_target(volume, act):
+    for path in "new/best", "other/last", "d/best":
+        write(volume, path, path)
+    volume.commit()
+    volume.tag("v1")
+
+    write(volume, "d/best", "draft")
+    with pytest.raises(remora.Invalid, match="d/best has uncommitted changes"):
+        act(volume)
+    volume.commit()
+    act(volume)
+    volume.commit()
+    assert "draft" not in texts(volume).values()
+
+
+def test_a_merge_leaves_the_other_drafts_of_its_target_alone(volume):
+    for path in "new/best", "d/best":
+        write(volume, path, path)
+    volume.commit()
+
+    write(volume, "d/notes", "draft")
+    volume.copy_from(volume.name, "new/.", "d", recursive=True)
+    volume.commit()
+    assert texts(volume) == {"new/best": "new/best", "d/best": "new/best", "d/notes": "draft"}
+
+
 @pytest.mark.parametrize("repeats", [1, 100_000], ids=["inline", "large"])
 def test_copy_from_a_hold_takes_its_uncommitted_file(volume, repeats):
     write(volume, "last", "old")

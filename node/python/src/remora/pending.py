@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import logging
+import posixpath
+from collections.abc import Iterable
 from typing import Any
 
 from .view import call
@@ -26,6 +28,12 @@ def _warn(socket_path: str, method: str, what: str, **params: Any) -> bool:
 def publish(socket_path: str, volume: str, what: str, path: str = "") -> None:
     """Commits the finished changes of automatic mounts before a snapshot, and warns of what `what` will still lack."""
     _warn(socket_path, "mount.publish", what, volume=volume, path=path)
+
+
+def publish_sources(socket_path: str, volume: str, root: str, paths: Iterable[str]) -> None:
+    """The same before a copy of these paths below `root`."""
+    for path in paths:
+        publish(socket_path, volume, "the copy", posixpath.normpath(f"/{root}/{path}").lstrip("/"))
 
 
 def mention(socket_path: str, volume: str, path: str, own_view: bytes) -> None:

@@ -37,8 +37,9 @@ class Difference:
 
 
 @contextlib.contextmanager
-def _source(user: Volume, other: Volume | str) -> Iterator[View]:
-    """Yields a view of `other` on the node of `user`: the view of a handle inside `hold()`, or else a new one."""
+def _source(user: Volume, other: Volume | str, copied: Sequence[str] = ()) -> Iterator[View]:
+    """Yields a view of `other` on the node of `user`: the view of a handle inside `hold()`, or else a new one. A new one
+    has the finished changes that the node's mounts have made to the `copied` paths."""
     if not isinstance(other, str) and other._view.held and other._socket == user._socket:
         yield other._view
         return
@@ -46,6 +47,7 @@ def _source(user: Volume, other: Volume | str) -> Iterator[View]:
     if origins.is_url(name):
         name, root = origins.resolve(user._socket, name)
         origins.open_path(user._socket, name, root, required=False)
+    pending.publish_sources(user._socket, name, root, copied)
     with contextlib.closing(View(user._socket, volume=name, sub=root, read_only=True)) as view:
         yield view
 
@@ -82,17 +84,34 @@ def _exists(view: View, path: Path) -> bool:
     return True
 
 
+def _refuse_target_drafts(volume: Volume, source: View, paths: Sequence[tuple[str, str]], merge: bool) -> None:
+    """The handle's next commit would replace the copied files by its own earlier ones."""
+    for path, to in paths:
+        target = PurePosixPath("/", to.lstrip("/"))
+        for draft in volume._view.find_drafts([to]):
+            changed = PurePosixPath("/", draft)
+
+            # A merge leaves the entries alone that the source does not have.
+            if merge and target in changed.parents and not _exists(source, f"{path}/{changed.relative_to(target)}"):
+                continue
+            raise Invalid(f"{draft} has uncommitted changes, which would replace the result; call commit() or discard() first")
+
+
 def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") -> entries.Commit:
     """Makes the volume, or `path`, equal to a version in one commit. `version` is a tag, a commit id or a time. Files
-    that the version does not have are deleted.
+    that the version does not have are deleted. The call raises Invalid if this handle has uncommitted changes there.
 
         volume.restore("v1", message="roll back")
     """
+    paths = [(str(path), str(path))]
+    writers.wait_for_dropped_files()
+
     with _source(self, self.at(version)) as source, contextlib.closing(self._open_view()) as target:
+        _refuse_target_drafts(self, source, paths, merge=False)
         if not _exists(source, path) and _exists(target, path):
             _log.warning("%s does not exist in @%s, so restoring that version deletes it", path, version)
         default = f"restore /{str(path).lstrip('/')} from @{version}"
-        return _copy(target, source, [(str(path), str(path))], merge=False, message=message, default=default)
+        return _copy(target, source, paths, merge=False, message=message, default=default)
 
 
 def clone(self: Volume, name: str, *, bucket: buckets.Choice = None, encrypt: bool = False) -> Volume:
@@ -118,10 +137,9 @@ def _means_contents(path: str) -> bool:
     return path.rstrip("/").rpartition("/")[2] == "."
 
 
-def _refuse_drafts(source: Volume, paths: Sequence[str]) -> None:
-    draft = source._view.find_draft(paths)
-    if draft is not None:
-        raise Invalid(f"{draft} has uncommitted changes; call commit() first, or pass {source.name!r} to copy the committed version")
+def _refuse_source_drafts(source: Volume, paths: Sequence[str]) -> None:
+    if drafts := source._view.find_drafts(paths):
+        raise Invalid(f"{drafts[0]} has uncommitted changes; call commit() first, or pass {source.name!r} to copy the committed version")
 
 
 def copy_from(
@@ -132,8 +150,8 @@ def copy_from(
     `dst_path` if that is a directory, and "dir/." means all entries of a directory. The storage nodes of this volume fetch
     only the file data that they do not have.
 
-    The call copies the source's latest commit, or what its `hold` shows. It raises Invalid if the source is a handle that has
-    saved or removed one of these paths since. First close and commit any other changes of the sources and targets, also in mounts.
+    The call copies what the source's `hold` shows, or else its latest commit, which includes the finished changes in this node's
+    automatic mounts. It raises Invalid if a handle has uncommitted changes in the files that it would copy or replace.
 
     With `delete`, `dst_path` becomes equal to the one source, and entries that the source lacks are deleted. The source's
     name is then appended only if `dst_path` ends in "/".
@@ -145,10 +163,10 @@ def copy_from(
         raise Invalid(f"`delete` makes the target equal to one source, but {len(sources)} were given")
     writers.wait_for_dropped_files()
 
-    with _source(self, source) as origin, contextlib.closing(self._open_view()) as target:
+    with _source(self, source, sources) as origin, contextlib.closing(self._open_view()) as target:
         # Only the handle's own view shows its uncommitted files.
         if not isinstance(source, str) and origin is not source._view:
-            _refuse_drafts(source, sources)
+            _refuse_source_drafts(source, sources)
 
         to = str(dst_path)
         goes_inside = len(sources) > 1 or to.endswith("/") or (not delete and self._is_directory(target, to))
@@ -162,4 +180,5 @@ def copy_from(
                 raise NotADirectoryError(errno.ENOTDIR, os.strerror(errno.ENOTDIR), path)
             paths.append((path, f"{to}/{PurePosixPath(path).name}" if goes_inside and not _means_contents(path) else to))
         merges.check_pairs(origin, paths, recursive)
+        _refuse_target_drafts(self, origin, paths, merge=not delete)
         return _copy(target, origin, paths, merge=not delete, message=message)

@@ -403,15 +403,13 @@ class View:
         views = list_views(self.socket_path, self.options["volume"])
         return any(view["view"] == self._id and (view["dirty"] or view["pending"]) for view in views)
 
-    def find_draft(self, paths: Iterable[str]) -> str | None:
-        """Returns a path with an uncommitted change that is one of these paths, or lies below or above one."""
+    def find_drafts(self, paths: Iterable[str]) -> list[str]:
+        """Returns the paths with an uncommitted change that are among these paths, or lie below or above one."""
         self._leave_to_parent()
         prefixes = tuple(map(_as_prefix, paths))
         with self._lock:
-            for path, write in self._drafts.items():
-                if write > self._writes_committed and any(path.startswith(one) or one.startswith(path) for one in prefixes):
-                    return path[:-1]
-        return None
+            drafts = (path for path, write in self._drafts.items() if write > self._writes_committed)
+            return [path[:-1] for path in drafts if any(path.startswith(one) or one.startswith(path) for one in prefixes)]
 
     @contextlib.contextmanager
     def committing(self) -> Iterator[tuple[Connection, bytes]]:

@@ -16,7 +16,7 @@ from pathlib import PurePosixPath
 from types import TracebackType
 from typing import IO, Any, Callable, Union, cast
 
-from . import buckets, changes, commits, detached, drafts, entries, groups, imports, merges, mounts, origins, recovery, settings, streams, trees, writers
+from . import buckets, changes, commits, detached, drafts, entries, groups, imports, merges, mounts, origins, pending, recovery, settings, streams, trees, writers
 from .blocks import Mount, warn_of_unused
 from .connection import default_socket
 from .errors import Conflict, Error, Invalid
@@ -450,6 +450,9 @@ class Volume(MissingInVolume):
 
             volume.copy_files(["/best.pt"], "/release.pt")
         """
+        if not self._view.held:
+            pending.publish_sources(self._socket, self.name, self._root, map(str, src_paths))
+
         with self._changing([*src_paths, dst_path]) as view:
             target = str(dst_path).rstrip("/") or "/"
             is_directory = len(src_paths) > 1 or str(dst_path).endswith("/") or self._is_directory(view, target)
@@ -473,7 +476,7 @@ class Volume(MissingInVolume):
 
         # Another view would have older data, and the drafts would undo its change. A commit of this view would publish
         # files that the program may still discard, so the change becomes a draft too.
-        if self._view.find_draft(map(str, paths)) is not None:
+        if self._view.find_drafts(map(str, paths)):
             self._view.refresh()
             yield self._view
             return

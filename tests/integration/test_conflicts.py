@@ -465,6 +465,31 @@ class Conflicts(TwoMounts):
         self.second.cli("umount", os.path.dirname(self.b), check=None)
         self.assert_published(["last", "best"], b"\0step 200")
 
+    def test_a_killed_save_of_a_renamed_file_gets_nothing_from_its_old_path(self):
+        self.begin(lambda top: (os.mkdir(f"{top}/run"), write(f"{top}/run/last", b"\0step 100")))
+        kill_during_saves(self.b, ["run/last"])
+        os.rename(f"{self.b}/run", f"{self.b}/run.old")
+        os.mkdir(f"{self.b}/run")
+        write(f"{self.b}/run/last", b"\0step 1")
+        self.commit(self.second)
+
+        self.second.cli("umount", os.path.dirname(self.b), check=None)
+        self.assert_published(["run.old/last"], b"\0step 100")
+        self.assert_published(["run/last"], b"\0step 1")
+
+    def test_a_save_of_a_renamed_file_stays_while_its_old_path_is_being_saved(self):
+        self.begin(lambda top: write(f"{top}/last", b"\0step 100"))
+        os.rename(f"{self.b}/last", f"{self.b}/best")
+        write(f"{self.b}/best", b"\0step 200")
+
+        with open(f"{self.b}/last", "wb", buffering=0) as last, open(f"{self.b}/best", "wb", buffering=0) as best:
+            last.write(b"\0step ")
+            best.write(b"\0step ")
+            for number in range(3):
+                write(f"{self.b}/notes-{number}", b"finished")
+                self.commit(self.second)
+                self.assert_published(["best"], b"\0step 200")
+
     def test_saves_through_hard_links_move_with_a_large_directory(self):
         def prepare(top):
             os.mkdir(f"{top}/new")

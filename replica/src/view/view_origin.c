@@ -98,6 +98,35 @@ int view_origin_of_move(struct replica_view *view, struct replica_path from,
     return rv;
 }
 
+static bool origins_equal(const struct view_origin *a, const struct view_origin *b)
+{
+    return a->hlc == b->hlc &&
+           replica_bytes_compare(a->path.text, a->path.size, b->path.text, b->path.size) == 0;
+}
+
+int view_origin_is_spent(const struct replica_view *view, const struct replica_target_name *name,
+                         const struct view_record *record, bool *ret_is)
+{
+    struct view_record base = {0};
+    struct map_key overlay;
+
+    const bool is_above_commit = record->base_generation != 0 &&
+                                 record->base_generation < view->generations.dirty_low &&
+                                 !view_record_follows_removal(record);
+    *ret_is = false;
+    if (record->origin.path.size == 0 || !is_above_commit)
+        return 0;
+
+    /* With another origin, that commit has the file which the move has replaced. A graft has no record to compare, and a reload
+     * drops it. */
+    view_record_key(view, name, &overlay);
+    const int rv = view_record_get(view, &overlay, record->base_generation, &base);
+    *ret_is = rv == REPLICA_E_NOTFOUND || (rv == 0 && origins_equal(&base.origin, &record->origin));
+
+    view_record_close(&base);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
 int view_origin_of_commit(struct replica_view *view, const struct replica_target_name *name,
                           struct view_origin_copy *ret_copy)
 {

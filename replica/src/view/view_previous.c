@@ -170,19 +170,23 @@ static void take_record(struct view_record *record, const struct replica_view *v
 }
 
 /* The file was renamed before its save began. Errors: NOTFOUND (that version has been committed elsewhere since). */
-static int find_at_origin(struct replica_view *view, const struct view_origin *origin,
-                          struct replica_version *version)
+static int find_at_origin(struct replica_view *view, const struct replica_target_name *moved_to,
+                          const struct view_record *record, struct replica_version *version)
 {
+    const struct view_origin *origin = &record->origin;
     const struct replica_target_name name = view_name_of(origin->path);
     struct view_origin_copy committed;
     struct replica_view past;
-    bool is_overlaid;
+    bool is_overlaid, is_spent;
 
-    if (origin->path.size == 0 || origin->hlc == 0)
+    int rv = view_origin_is_spent(view, moved_to, record, &is_spent);
+    if (rv != 0)
+        return rv;
+    if (origin->path.size == 0 || origin->hlc == 0 || is_spent)
         return REPLICA_E_NOTFOUND;
 
     view_lookup_past(view, view->generations.dirty_low - 1, &past);
-    int rv = view_origin_of_move(&past, origin->path, &committed);
+    rv = view_origin_of_move(&past, origin->path, &committed);
     if (rv == 0 && committed.origin.hlc != origin->hlc)
         rv = REPLICA_E_NOTFOUND;
     if (rv == 0)
@@ -202,7 +206,7 @@ static int find_previous(struct replica_view *view, const struct replica_target_
     if (found == 0 && is_dirty_version(view, &beneath)) {
         take_record(&beneath, view, version);
     } else if (found == 0 || found == REPLICA_E_NOTFOUND) {
-        rv = find_at_origin(view, &newest->origin, version);
+        rv = find_at_origin(view, name, newest, version);
         if (rv == REPLICA_E_NOTFOUND) {
             replica_version_close(version);
             rv = found == 0 ? 0 : replica_map_get(&map, name, view->info.options.snapshot, version);
@@ -335,6 +339,7 @@ int view_previous_leave_out(struct view_change *change)
     struct view_record *record = &change->newest;
     struct replica_version moved = {0};
     uint64_t generation;
+    bool is_spent;
 
     int rv = find_uncommitted(view, &change->name, record, change->log, &generation);
     if (rv != 0)
@@ -342,8 +347,15 @@ int view_previous_leave_out(struct view_change *change)
     if (generation != 0)
         return put_above(view, &change->name, record, generation, change->log);
 
+    /* The record gets a stamp as its base below, so nothing could tell later that its origin is spent. */
+    rv = view_origin_is_spent(view, &change->name, record, &is_spent);
+    if (rv != 0)
+        return rv;
+    if (is_spent)
+        record->origin = (struct view_origin){0};
+
     /* The rewrite has overwritten the record of a rename, whose old name this commit removes. */
-    rv = find_at_origin(view, &record->origin, &moved);
+    rv = find_at_origin(view, &change->name, record, &moved);
     if (rv == 0) {
         view->info.dirty++;
         record->base = change->base;

@@ -43,22 +43,36 @@ static bool is_grafted(const struct replica_view *view, struct replica_path full
     return false;
 }
 
-/* Where the file's data was committed. The path is empty for a new file. */
-static int find_origin(struct revert *revert, struct view_origin_copy *ret_copy)
+/* The origin of the target's newest record. Its path is empty if the file has not moved since its last commit. */
+static int find_move(struct revert *revert, const struct replica_target_name *name,
+                     struct view_origin_copy *ret_copy)
 {
-    const struct replica_target_name object = object_name(&revert->shown);
     struct view_record record = {0};
+    bool is_spent = false;
 
-    /* The first hard link has moved the data from the name into the object. */
-    int rv =
-        is_linked(&revert->shown) ? view_record_find(revert->view, &object, &record) : REPLICA_E_NOTFOUND;
-    if (rv == 0 && record.origin.path.size > 0)
+    ret_copy->origin = (struct view_origin){0};
+    int rv = view_record_find(revert->view, name, &record);
+    if (rv == 0)
+        rv = view_origin_is_spent(revert->view, name, &record, &is_spent);
+    if (rv == 0 && !is_spent)
         rv = view_origin_of_edit(revert->view, revert->name.path, &record, ret_copy);
-    else if (rv == 0 || rv == REPLICA_E_NOTFOUND)
-        rv = view_origin_of_move(revert->view, revert->name.path, ret_copy);
 
     view_record_close(&record);
-    return rv;
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+/* Where the file's data was committed, if that is another path. */
+static int find_origin(struct revert *revert, struct view_origin_copy *ret_copy)
+{
+    /* The first hard link has moved the data from the name into the object. */
+    if (is_linked(&revert->shown)) {
+        const struct replica_target_name object = object_name(&revert->shown);
+
+        const int rv = find_move(revert, &object, ret_copy);
+        if (rv != 0 || ret_copy->origin.path.size > 0)
+            return rv;
+    }
+    return find_move(revert, &revert->name, ret_copy);
 }
 
 /* Leaves the version empty unless the path is that of a committed file. */

@@ -63,6 +63,20 @@ class Pending(unittest.TestCase):
         self.assertIn(f"the copy lacks 1 uncommitted change in {self.top} (model)", warning)
         self.assertEqual(self.cat(self.volume, "/best"), b"third")
 
+    def test_a_restore_undoes_the_finished_changes(self):
+        self.mount()
+        self.node.cli("tag", self.volume, "good")
+        script = f'import remora; remora.Volume.from_name("{self.volume}", socket="{self.node.socket}").restore("good")'
+        restores = (lambda: self.node.cli("restore", f"{self.volume}@good"),
+                    lambda: self.node.cli("restore", self.volume, "/model"),
+                    lambda: subprocess.run([sys.executable, "-P", "-c", script], env={**os.environ, "PYTHONPATH": PACKAGE}, check=True))
+        for restore in restores:
+            write(f"{self.top}/model", b"bad")
+            restore()
+            self.node.cli("commit", self.top)
+            self.assertEqual(self.cat(self.volume), b"new")
+            self.node.cli("reload", self.top)
+
     def test_a_snapshot_of_a_version_commits_nothing(self):
         self.mount()
         self.node.cli("tag", self.volume, "v1")

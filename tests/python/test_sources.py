@@ -26,6 +26,11 @@ def test_two_sources_with_one_name_are_refused(volume):
     volume.copy_files(["a", "b/a"], "out", recursive=True)  # Directories merge.
 
 
+def test_the_characters_of_a_string_are_no_sources(volume):
+    with pytest.raises(TypeError, match="list of paths"):
+        volume.copy_files("best", "out/")
+
+
 def texts(volume):
     return {entry.path: volume.open(entry.path).read() for entry in volume.iterdir() if entry.type == remora.FileEntryType.FILE}
 

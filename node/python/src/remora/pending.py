@@ -30,10 +30,10 @@ def publish(socket_path: str, volume: str, what: str, path: str = "") -> None:
     _warn(socket_path, "mount.publish", what, volume=volume, path=path)
 
 
-def publish_sources(socket_path: str, volume: str, root: str, paths: Iterable[str]) -> None:
-    """The same before a copy of these paths below `root`."""
+def publish_paths(socket_path: str, volume: str, what: str, root: str, paths: Iterable[str]) -> None:
+    """The same for these paths below `root`."""
     for path in paths:
-        publish(socket_path, volume, "the copy", posixpath.normpath(f"/{root}/{path}").lstrip("/"))
+        publish(socket_path, volume, what, posixpath.normpath(f"/{root}/{path}").lstrip("/"))
 
 
 def mention(socket_path: str, volume: str, path: str, own_view: bytes) -> None:

@@ -47,7 +47,7 @@ def _source(user: Volume, other: Volume | str, copied: Sequence[str] = ()) -> It
     if origins.is_url(name):
         name, root = origins.resolve(user._socket, name)
         origins.open_path(user._socket, name, root, required=False)
-    pending.publish_sources(user._socket, name, root, copied)
+    pending.publish_paths(user._socket, name, "the copy", root, copied)
     with contextlib.closing(View(user._socket, volume=name, sub=root, read_only=True)) as view:
         yield view
 
@@ -105,6 +105,7 @@ def restore(self: Volume, version: str, path: Path = "/", *, message: str = "") 
     """
     paths = [(str(path), str(path))]
     writers.wait_for_dropped_files()
+    pending.publish_paths(self._socket, self.name, "the state that the restore replaces", self._root, [str(path)])
 
     with _source(self, self.at(version)) as source, contextlib.closing(self._open_view()) as target:
         _refuse_target_drafts(self, source, paths, merge=False)

@@ -450,8 +450,10 @@ class Volume(MissingInVolume):
 
             volume.copy_files(["/best.pt"], "/release.pt")
         """
+        if isinstance(src_paths, str):
+            raise TypeError(f"src_paths must be a list of paths, as in [{src_paths!r}]")
         if not self._view.held:
-            pending.publish_sources(self._socket, self.name, self._root, map(str, src_paths))
+            pending.publish_paths(self._socket, self.name, "the copy", self._root, map(str, src_paths))
 
         with self._changing([*src_paths, dst_path]) as view:
             target = str(dst_path).rstrip("/") or "/"

@@ -125,6 +125,10 @@ int cli_copy_restore(struct cli *cli)
         return cli_fail(CLI_REFUSED,
                         "a version is restored for one PATH at a time; usage: remora restore VOL@X [PATH]");
     code = cli_path(cli->args.words_n > 1 ? cli->args.words[1] : "/", &path);
+
+    /* A mount's earlier change would otherwise be committed after the restore, and stay. */
+    if (code == 0)
+        code = cli_pending_publish(cli, volume, path.text, CLI_COPY_RESTORED_STATE);
     if (code == 0)
         code = cli_copy_open_source(cli, word, &copy.source);
     if (code == 0)

@@ -4,6 +4,9 @@
 
 #include "tools/cli/cli.h"
 
+/* For cli_pending_publish */
+#define CLI_COPY_RESTORED_STATE "the state that the restore replaces"
+
 /* Opens a read-only view of "VOL" or "VOL@X" beside cli->view. 0 or an exit code. */
 int cli_copy_open_source(struct cli *cli, const char *word, struct remora_view *ret_source);
 

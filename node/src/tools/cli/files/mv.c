@@ -253,21 +253,6 @@ static int copy_trees(struct cli *cli)
     return code;
 }
 
-/* A copy reads the latest commit, which may lack what was just written in a mount. */
-static int publish_sources(struct cli *cli)
-{
-    int code = 0;
-
-    for (size_t i = 1; code == 0 && i + 1 < cli->args.words_n; i++) {
-        struct cli_path source;
-
-        code = cli_path(cli->args.words[i], &source);
-        if (code == 0)
-            code = cli_pending_publish(cli, cli->args.words[0], source.text, "the copy");
-    }
-    return code;
-}
-
 int cli_verb_cp(struct cli *cli)
 {
     bool needs_trees = cli->args.target_volume != NULL || cli_flag(cli, "delete");
@@ -275,7 +260,7 @@ int cli_verb_cp(struct cli *cli)
     if (cli_flag(cli, "delete") && cli->args.words_n > 3)
         return cli_fail(CLI_REFUSED, "--delete makes DST equal to one source, but several were given");
 
-    code = publish_sources(cli);
+    code = cli_pending_publish_paths(cli, cli->args.words[0], cli->args.words_n - 2, "the copy");
     if (code != 0)
         return code;
 

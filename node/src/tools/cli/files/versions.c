@@ -6,6 +6,7 @@
 #include "tools/cli/files/copy.h"
 #include "tools/cli/files/removals.h"
 #include "tools/cli/mount/last_explicit.h"
+#include "tools/cli/mount/pending.h"
 #include "tools/cli/paths/entry.h"
 
 #include <string.h>
@@ -264,7 +265,10 @@ int cli_verb_restore(struct cli *cli)
         return cli_copy_restore(cli);
     if (cli->args.words_n == 1)
         return cli_fail(CLI_REFUSED, "usage: remora restore VOL PATH..., or remora restore VOL@X [PATH]");
-    code = cli_connect_view(cli, cli->args.words[0], 0);
+
+    code = cli_pending_publish_paths(cli, cli->args.words[0], cli->args.words_n - 1, CLI_COPY_RESTORED_STATE);
+    if (code == 0)
+        code = cli_connect_view(cli, cli->args.words[0], 0);
     memcpy(given, cli->view.at, sizeof given);
     /* --at only says what to copy; all else that is looked at is the present state */
     cli->view.at[0] = '\0';

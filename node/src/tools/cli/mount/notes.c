@@ -81,13 +81,15 @@ void cli_notes_abandoned(const struct cli_notes *notes, const struct cli_value *
             "remove any part that was written",
             refused);
     else if (n == 1)
-        add_note(notes, "%s is not published, because its writer was killed; save it again or remove it",
+        add_note(notes,
+                 "%s is not published, because its writer was killed; save it again, or unmount to keep its "
+                 "previous version",
                  path);
     else if (n > 1)
         add_note(
             notes,
-            "%llu files, such as %s, are not published, because their writers were killed; save them again "
-            "or remove them",
+            "%llu files, such as %s, are not published, because their writers were killed; save them again, "
+            "or unmount to keep their previous versions",
             n, path);
 
     if (directory[0] != '\0')

@@ -36,6 +36,21 @@ int cli_pending_publish(struct cli *cli, const char *volume, const char *path, c
     return 0;
 }
 
+int cli_pending_publish_paths(struct cli *cli, const char *volume, size_t paths_n, const char *what)
+{
+    int code = 0;
+    assert(paths_n < cli->args.words_n);
+
+    for (size_t i = 1; code == 0 && i <= paths_n; i++) {
+        struct cli_path path;
+
+        code = cli_path(cli->args.words[i], &path);
+        if (code == 0)
+            code = cli_pending_publish(cli, volume, path.text, what);
+    }
+    return code;
+}
+
 void cli_pending_mention(struct cli *cli, const char *volume, const char *path, const uint8_t *except)
 {
     static const uint8_t NO_VIEW[REPLICA_ID_SIZE];

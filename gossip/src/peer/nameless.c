@@ -1,4 +1,4 @@
-/* The first voter of a volume removes its nameless objects (replica/nameless.h), by a commit without a view.
+/* The first live voter of a volume removes its nameless objects (replica/nameless.h), by a commit without a view.
  *
  * The other voters remember that there may be nameless objects, and search if they become the first. Two voters that both believe
  * so remove an object twice, which is harmless. */
@@ -9,6 +9,20 @@
 #include "runtime/own_token.h"
 #include "volume/replication/activity.h"
 
+static bool is_first_live_voter(const struct gossip_peer *peer,
+                                const struct gossip_configuration *configuration)
+{
+    for (size_t i = 0; i < configuration->voters_n; i++) {
+        const struct replica_id *voter = &configuration->voters[i];
+
+        if (replica_id_equal(voter, &peer->self))
+            return true;
+        if (gossip_member_is_alive(peer->member, voter))
+            return false;
+    }
+    return false;
+}
+
 static bool is_due(const struct gossip_peer *peer, const struct attached_volume *attached)
 {
     if (!replica_nameless_is_due(attached->volume, peer->running.time.now_ms))
@@ -17,7 +31,7 @@ static bool is_due(const struct gossip_peer *peer, const struct attached_volume 
     const struct gossip_volume *volume = gossip_control_volume(peer->control, &attached->id);
     const struct gossip_configuration *configuration =
         replication_configuration(&peer->replication, attached);
-    if (configuration == NULL || !replica_id_equal(&configuration->voters[0], &peer->self))
+    if (configuration == NULL || !is_first_live_voter(peer, configuration))
         return false;
 
     /* A fenced volume refuses every commit. Its bucket belongs to the recovered volume, which frees these objects. */

@@ -44,6 +44,21 @@ static bool frees_nameless(const struct gossip_volume *record)
     return !record->bucket.is_fenced;
 }
 
+/* A voter whose disk was replaced is still in the configuration, but runs nowhere. NULL: no voter runs. */
+static const struct gossip_peer *find_first_running_voter(const struct world *world,
+                                                          const struct gossip_volume *record)
+{
+    for (size_t i = 0; i < record->configuration.voters_n; i++) {
+        for (size_t node = 0; node < world->options.nodes; node++) {
+            const struct gossip_peer *peer = world->nodes[node].peer;
+
+            if (peer != NULL && replica_id_equal(&record->configuration.voters[i], &peer->self))
+                return peer;
+        }
+    }
+    return NULL;
+}
+
 const char *oracle_usage_at_rest(const struct world *world, size_t node, size_t volume)
 {
     const struct gossip_peer *peer = world->nodes[node].peer;
@@ -55,7 +70,7 @@ const char *oracle_usage_at_rest(const struct world *world, size_t node, size_t 
     if (record->quota != 0 && replica_volume_state(replica)->totals.is_uncounted)
         return "the usage of a quota is being counted";
 
-    const bool is_first = replica_id_equal(&record->configuration.voters[0], &peer->self);
+    const bool is_first = find_first_running_voter(world, record) == peer;
     if (is_first && frees_nameless(record) && replica_nameless_is_due(replica, UINT64_MAX))
         return "a search for nameless objects is due";
     return NULL;

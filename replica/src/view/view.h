@@ -430,7 +430,7 @@ int view_origin_of_commit(struct replica_view *view, const struct replica_target
                           struct view_origin_copy *ret_copy);
 /* Whether a commit has taken the record's move, and has left only its later changes. The file's committed version is then at
  * the record's own target, and the origin may have another file by now. */
-int view_origin_is_spent(const struct replica_view *view, const struct replica_target_name *name,
+int view_origin_is_spent(struct replica_view *view, const struct replica_target_name *name,
                          const struct view_record *record, bool *ret_is);
 /* Finds the origin for a record that takes over the file at `from`. */
 int view_origin_of_move(struct replica_view *view, struct replica_path from,

@@ -104,7 +104,21 @@ static bool origins_equal(const struct view_origin *a, const struct view_origin 
            replica_bytes_compare(a->path.text, a->path.size, b->path.text, b->path.size) == 0;
 }
 
-int view_origin_is_spent(const struct replica_view *view, const struct replica_target_name *name,
+/* Whether the rename that has written the record still has an uncommitted tombstone at its other end. */
+static int has_dirty_departure(struct replica_view *view, const struct view_record *arrival, bool *ret_has)
+{
+    const struct replica_target_name from = view_name_of(arrival->trace.from);
+    struct view_record left = {0};
+
+    const int rv = arrival->trace.from.size > 0 ? view_record_find(view, &from, &left) : REPLICA_E_NOTFOUND;
+    *ret_has = rv == 0 && left.tombstone && left.generation >= view->generations.dirty_low &&
+               left.trace.order == arrival->trace.order;
+
+    view_record_close(&left);
+    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+}
+
+int view_origin_is_spent(struct replica_view *view, const struct replica_target_name *name,
                          const struct view_record *record, bool *ret_is)
 {
     struct view_record base = {0};
@@ -117,14 +131,21 @@ int view_origin_is_spent(const struct replica_view *view, const struct replica_t
     if (record->origin.path.size == 0 || !is_above_commit)
         return 0;
 
-    /* With another origin, that commit has the file which the move has replaced. A graft has no record to compare, and a reload
-     * drops it. */
     view_record_key(view, name, &overlay);
-    const int rv = view_record_get(view, &overlay, record->base_generation, &base);
-    *ret_is = rv == REPLICA_E_NOTFOUND || (rv == 0 && origins_equal(&base.origin, &record->origin));
+    int rv = view_record_get(view, &overlay, record->base_generation, &base);
+    if (rv == 0) {
+        /* With another origin, that commit has the file which the move has replaced. */
+        *ret_is = origins_equal(&base.origin, &record->origin);
+    } else if (rv == REPLICA_E_NOTFOUND) {
+        /* A reload has dropped that record, or a graft stood for it. */
+        bool is_pending = false;
+
+        rv = has_dirty_departure(view, record, &is_pending);
+        *ret_is = !is_pending;
+    }
 
     view_record_close(&base);
-    return rv == REPLICA_E_NOTFOUND ? 0 : rv;
+    return rv;
 }
 
 int view_origin_of_commit(struct replica_view *view, const struct replica_target_name *name,

@@ -500,6 +500,34 @@ static void a_rewrite_of_a_renamed_file_keeps_its_committed_version(void **state
     finish("run/best", "save 1*1");
 }
 
+static void a_rename_onto_a_file_in_flight_outlives_a_reload_and_a_rewrite(void **state)
+{
+    assert_int_equal(put(*state, test.view, "run/best", "replaced"), 0);
+    assert_int_equal(freeze(*state, test.view), 0);
+    assert_int_equal(rename_at(*state, test.view, "run/model", "run/best"), 0);
+    publish(*state, test.view);
+    reload(*state, test.view);
+    begin_rewrite("run/best");
+
+    assert_true(tick());
+    assert_string_equal(published("run/model"), "-");
+    assert_string_equal(published("run/best"), "good*1");
+}
+
+static void a_committed_rename_takes_nothing_more_from_its_old_path(void **state)
+{
+    begin_rewrite("run/model");
+    assert_int_equal(rename_at(*state, test.view, "run/model", "run/best"), 0);
+    set_mark("run/best", REPLICA_VIEW_MARK_ABANDONED);
+    assert_int_equal(put(*state, test.view, "run/model", "unrelated"), 0);
+    assert_true(tick());
+    reload(*state, test.view);
+
+    set_aside();
+    assert_true(tick());
+    assert_string_equal(published("run/best"), "good*1");
+}
+
 static void a_rewrite_in_a_directory_that_was_moved_whole_is_withheld(void **state)
 {
     assert_int_equal(rename_by(*state, test.view, "run", "done", 0 /* whole */), 0);
@@ -722,6 +750,8 @@ int main(void)
         TEST_OF_VIEW(a_renamed_file_shows_its_previous_version_under_its_new_name),
         TEST_OF_VIEW(an_uncommitted_previous_version_moves_along),
         TEST_OF_VIEW(a_rewrite_of_a_renamed_file_keeps_its_committed_version),
+        TEST_OF_VIEW(a_rename_onto_a_file_in_flight_outlives_a_reload_and_a_rewrite),
+        TEST_OF_VIEW(a_committed_rename_takes_nothing_more_from_its_old_path),
         TEST_OF_VIEW(a_rewrite_in_a_directory_that_was_moved_whole_is_withheld),
         TEST_OF_VIEW(a_first_link_shows_the_previous_version_under_both_names),
         TEST_OF_VIEW(a_new_file_is_absent_under_all_its_names),
